@@ -11,6 +11,7 @@
 struct dr_context;
 struct dr_form;
 struct dr_jr;
+struct dr_option;
 struct dr_plan;
 struct dr_prepared;
 struct dr_request;
@@ -26,14 +27,6 @@ struct dr_kind_words {
     const char *does;  /* "erases" */
     const char *done;  /* "erased" */
     const char *items; /* "rows" */
-};
-
-/* A job key that decides what is selected. status and report show it without passwords. A
- * confirmation shows it as it is, so a key that holds a URL needs is_in_target. */
-struct dr_kind_key {
-    const char *name;
-    bool holds_names;  /* a space around a value is probably a mistake */
-    bool is_in_target; /* need not be shown in a confirmation */
 };
 
 /* How a retention policy finds its kind. Lists are words separated by spaces. */
@@ -55,10 +48,11 @@ struct dr_kind {
     const char *schema;             /* YAML about its keys (engine/schema/README.md), or NULL */
     const struct dr_runner *runner; /* runs its steps; NULL: the engine does, on the job's store */
 
-    const struct dr_kind_key *selecting; /* ends with a NULL name; may be NULL */
-    const char *file_key;                /* a job key that names a local file, or NULL */
-    const char *fixed_store;             /* the store of all its jobs; NULL: the job names it */
-    bool has_own_database;               /* `parse` sets r->database; otherwise the job names it */
+    const struct dr_option *keys; /* rows for the keys that no option of `form` sets, or NULL */
+    const struct dr_kind *like;   /* a kind whose rows it has too, or NULL */
+    const char *file_key;         /* a job key that names a local file, or NULL */
+    const char *fixed_store;      /* the store of all its jobs; NULL: the job names it */
+    bool has_own_database;        /* `parse` sets r->database; otherwise the job names it */
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */

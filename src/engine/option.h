@@ -28,6 +28,38 @@ enum dr_option_type {
     DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
 };
 
+/* What is true of a job key. */
+enum dr_key_trait {
+    /* What its value touches (care/access/README.md). Without one of these it needs `admin`. */
+    DR_KEY_PLAIN = 1 << 0, /* nothing */
+    DR_KEY_URL = 1 << 1,
+    DR_KEY_FILE = 1 << 2,
+    DR_KEY_LOG = 1 << 3,
+
+    DR_KEY_HASHED = 1 << 4,    /* the steps refer to it, so dr_plan_hash_keys covers it */
+    DR_KEY_NAMES = 1 << 5,     /* a space around a value is probably a mistake */
+    DR_KEY_IN_TARGET = 1 << 6, /* not shown in a confirmation, which would not hide a password */
+    DR_KEY_METHOD = 1 << 7,    /* says how items go, not which; a count leaves it out */
+    DR_KEY_READ = 1 << 8,      /* dr_request_read_keys reads it */
+
+    DR_KEY_SELECTS = DR_KEY_PLAIN | DR_KEY_HASHED,
+    DR_KEY_TARGET = DR_KEY_PLAIN | DR_KEY_NAMES | DR_KEY_IN_TARGET,
+};
+
+/* The edit of a key that cannot widen a policy. Any other edit needs approval. */
+enum dr_edit {
+    DR_EDIT_NONE,
+    DR_EDIT_ANY,
+    DR_EDIT_SAME_PLACE, /* another URL of the same database */
+    DR_EDIT_MORE_MEMBERS,
+    DR_EDIT_FEWER_MEMBERS,
+    DR_EDIT_MORE_ITEMS,
+    DR_EDIT_FEWER_ITEMS,
+    DR_EDIT_LONGER,
+    DR_EDIT_TURN_ON,
+    DR_EDIT_TURN_OFF,
+};
+
 /* A table of options ends with a zeroed entry. */
 struct dr_option {
     const char *name;  /* without dashes */
@@ -45,6 +77,13 @@ struct dr_option {
     bool is_optparse;
     bool is_question; /* read only by the form's `answer` */
     const char *key;  /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
+
+    /* About the key; see key.h. For "older_than.age" they are about "older_than". */
+    unsigned shown;  /* its rank among the keys that status and confirmations show; 0: not shown */
+    unsigned traits; /* of enum dr_key_trait */
+    enum dr_edit safe_edit;
+    size_t at;         /* with DR_KEY_READ: the offset of its field in r->details */
+    uint64_t min, max; /* with DR_KEY_READ: the bounds of a number */
 };
 
 /* Help and the web page show the common options first. */

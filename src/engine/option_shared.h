@@ -16,13 +16,13 @@
 /* See dr_request_read_sql_consent. */
 #define DR_OPTIONS_SQL_CONSENT \
     {"allow-triggers", NULL, "let triggers run; what they change is not archived", DR_OPT_FLAG, \
-     .key = "allow_triggers"}, \
+     .key = "allow_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"allow-row-security", NULL, "succeed even if row security shows this login no row", \
-     DR_OPT_FLAG, .key = "allow_row_security"}, \
+     DR_OPT_FLAG, .key = "allow_row_security", .traits = DR_KEY_PLAIN}, \
     {"allow-misfits", NULL, "also archive and purge rows that a rollback could not put back", \
-     DR_OPT_FLAG, .key = "allow_misfits"}, \
+     DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"analyze", NULL, "refresh the statistics of the purged tables at the end", DR_OPT_FLAG, \
-     .key = "analyze"}
+     .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
 #define DR_OPTIONS_SPEED \
     {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \
@@ -74,13 +74,16 @@
 
 /* What a restore takes, and where it goes. */
 #define DR_OPTIONS_RESTORE \
-    {"table", "NAME", "restore only from this table or collection", DR_OPT_TEXT, .key = "table"}, \
+    {"table", "NAME", "restore only from this table or collection", DR_OPT_TEXT, .key = "table", \
+     .shown = 2, .traits = DR_KEY_SELECTS | DR_KEY_NAMES}, \
     {"filter", "JSON", "restore only the rows that match, such as {\"status\": \"closed\"}", \
-     DR_OPT_JSON, .key = "filter"}, \
+     DR_OPT_JSON, .key = "filter", .shown = 3, .traits = DR_KEY_SELECTS, \
+     .safe_edit = DR_EDIT_MORE_MEMBERS}, \
     {"key", "KEY", "restore only the row with this key; may be repeated, and - reads a list", \
-     DR_OPT_NAME, .key = "keys", .is_many = true}, \
+     DR_OPT_NAME, .key = "keys", .is_many = true, .shown = 2, .traits = DR_KEY_SELECTS, \
+     .safe_edit = DR_EDIT_FEWER_ITEMS}, \
     {"into", "TABLE", "restore into this table or collection, which is created if missing", \
-     DR_OPT_TEXT, .key = "into"}
+     DR_OPT_TEXT, .key = "into", .shown = 3, .traits = DR_KEY_SELECTS | DR_KEY_NAMES}
 
 #define DR_OPTION_MAP \
     {"map", "FILE", "where a person is (default subject-map.yaml in the data folder)", \

@@ -99,9 +99,8 @@ static enum dr_code check_keys(const struct dr_command_call *c, const char *kind
     {
         struct dr_access_mark mark;
         char what[WHAT_BYTES], inner[WHAT_BYTES];
-        if (!dr_access_find(kind, key, &mark)) {
-            (void)dr_access_find(scope, key, &mark);
-        }
+        (void)(strcmp(scope, "job") == 0 ? dr_access_find_key(kind, key, &mark)
+                                         : dr_access_find(scope, key, &mark));
         (void)snprintf(what, sizeof what, "the key \"%.64s\"", key);
         (void)snprintf(inner, sizeof inner, "%.64s.%s", scope, mark.name);
         DR_TRY(dr_access_touches(&mark, "keys")  ? check_keys(c, NULL, inner, value, err)

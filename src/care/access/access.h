@@ -13,6 +13,8 @@ struct dr_access_mark {
 };
 
 bool dr_access_find(const char *scope, const char *name, struct dr_access_mark *out);
+/* The same for a key of a job. `kind` may be NULL. */
+bool dr_access_find_key(const char *kind, const char *name, struct dr_access_mark *out);
 bool dr_access_touches(const struct dr_access_mark *mark, const char *what);
 /* Whether a daemon refuses to build a job from this option of a kind. */
 bool dr_access_is_cli_only(const struct dr_option *o);

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Looks names up in marks.txt. Pure. */
+/* Looks names up in marks.txt, and the keys of kinds in their rows. Pure. */
 #include <stdio.h>
 #include <string.h>
 #include <text/care/access/marks.txt.h>
 
 #include "base/url.h"
 #include "care/access/access_private.h"
+#include "engine/key.h"
 
 static bool names_scope(struct dr_url_part heading, const char *scope)
 {
@@ -55,6 +56,24 @@ bool dr_access_find(const char *scope, const char *name, struct dr_access_mark *
 {
     *out = (struct dr_access_mark){.role = DR_ROLE_ADMIN};
     return scope != NULL && access_list(scope, name, 1, out) == 1;
+}
+
+bool dr_access_find_key(const char *kind, const char *name, struct dr_access_mark *out)
+{
+    if (dr_access_find(kind, name, out) || dr_access_find("job", name, out)) {
+        return true;
+    }
+    const unsigned traits = dr_kind_key_traits(name);
+    const char *touches = (traits & DR_KEY_URL) != 0     ? "store"
+                          : (traits & DR_KEY_LOG) != 0   ? "log"
+                          : (traits & DR_KEY_FILE) != 0  ? "file"
+                          : (traits & DR_KEY_PLAIN) != 0 ? "nothing"
+                                                         : NULL;
+    if (touches != NULL) {
+        dr_copy_text(out->touches, sizeof out->touches, touches);
+        out->role = DR_ROLE_NONE;
+    }
+    return touches != NULL;
 }
 
 bool dr_access_touches(const struct dr_access_mark *mark, const char *what)

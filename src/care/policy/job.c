@@ -9,6 +9,7 @@
 #include "base/words.h"
 #include "care/policy/policy_private.h"
 #include "engine/job/job.h"
+#include "engine/key.h"
 #include "engine/operation/logins.h"
 #include "sql/table/table.h"
 
@@ -168,12 +169,8 @@ static int count_fitting_keys(const json_t *keys, const json_t *job)
 {
     const char *name = dr_json_get_text(job, "kind");
     const struct dr_kind *kind = name != NULL ? dr_kinds_find(name) : NULL;
-    int count = 0;
-    for (size_t i = 0; kind != NULL && kind->selecting != NULL && kind->selecting[i].name != NULL;
-         i++) {
-        count += json_object_get(keys, kind->selecting[i].name) != NULL;
-    }
-    return count;
+    DR_AUTO(json) json_t *shown = kind != NULL ? dr_kind_key_pick_shown(kind, keys) : NULL;
+    return (int)json_object_size(shown);
 }
 
 /* The policy must be right for some kind of store. These URLs are only parsed. */

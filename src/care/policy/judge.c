@@ -5,6 +5,7 @@
 
 #include "base/json_build.h"
 #include "care/policy/policy_private.h"
+#include "engine/key.h"
 #include "engine/plan/builder.h"
 
 static const struct policy_count unknown = {.due = -1};
@@ -49,11 +50,12 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
                                          const struct dr_prepared *p, const char *key,
                                          json_t *value)
 {
-    static const char *const unused[] = {"dest", "dest_table", "dest_database", "drop_partitions"};
     struct dr_prepared dry = {0};
     DR_AUTO(json) json_t *job = json_deep_copy(p->job);
-    for (size_t i = 0; i < sizeof unused / sizeof unused[0]; i++) {
-        (void)json_object_del(job, unused[i]);
+    for (void *at = json_object_iter(p->job); at != NULL; at = json_object_iter_next(p->job, at)) {
+        if ((dr_kind_key_traits(json_object_iter_key(at)) & DR_KEY_METHOD) != 0) {
+            (void)json_object_del(job, json_object_iter_key(at));
+        }
     }
     /* No guard may refuse to count, and no undo is rehearsed on these items. */
     const int bad = json_object_update_new(

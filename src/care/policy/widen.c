@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Compares a job with the approved one, as far as their texts tell, and joins their selections.
- * Whatever is not provably the same or narrower is wider, also a key that this file does not know.
+ * Whatever is not provably the same or narrower is wider, also an edit of a key without a
+ * `safe_edit` (engine/option.h).
  * Pure. */
 #include "base/json_build.h"
 #include "base/url.h"
 #include "base/words.h"
 #include "care/policy/policy_private.h"
 #include "data/mongosh.h"
+#include "engine/key.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "sql/table/table.h"
@@ -101,11 +103,6 @@ static bool keeps_members(const json_t *before, const json_t *after)
     return before == NULL || (json_is_object(before) && json_is_object(after));
 }
 
-static bool has_fewer_members(const json_t *before, const json_t *after)
-{
-    return after != NULL && keeps_members(after, before);
-}
-
 static bool is_subset(const json_t *part, const json_t *whole)
 {
     bool is_found = json_is_array(part) && json_is_array(whole);
@@ -116,26 +113,6 @@ static bool is_subset(const json_t *part, const json_t *whole)
         }
     }
     return is_found;
-}
-
-static bool lists_fewer(const json_t *before, const json_t *after)
-{
-    return json_array_size(after) > 0 && is_subset(after, before);
-}
-
-static bool lists_more(const json_t *before, const json_t *after)
-{
-    return before == NULL || is_subset(before, after);
-}
-
-static bool is_off(const json_t *before, const json_t *after)
-{
-    return after == NULL || json_is_false(after);
-}
-
-static bool was_off(const json_t *before, const json_t *after)
-{
-    return before == NULL || json_is_false(before);
 }
 
 static bool is_longer(const json_t *before, const json_t *after)
@@ -154,30 +131,36 @@ static bool is_same_place(const json_t *before, const json_t *after)
            dr_url_is_same_place(json_string_value(before), json_string_value(after));
 }
 
-static bool is_harmless(const json_t *before, const json_t *after)
+static bool is_safe(enum dr_edit edit, const json_t *before, const json_t *after)
 {
-    return true;
+    switch (edit) {
+    case DR_EDIT_NONE:
+        break;
+    case DR_EDIT_ANY:
+        return true;
+    case DR_EDIT_SAME_PLACE:
+        return is_same_place(before, after);
+    case DR_EDIT_MORE_MEMBERS:
+        return keeps_members(before, after);
+    case DR_EDIT_FEWER_MEMBERS:
+        return after != NULL && keeps_members(after, before);
+    case DR_EDIT_MORE_ITEMS:
+        return before == NULL || is_subset(before, after);
+    case DR_EDIT_FEWER_ITEMS:
+        return json_array_size(after) > 0 && is_subset(after, before);
+    case DR_EDIT_LONGER:
+        return is_longer(before, after);
+    case DR_EDIT_TURN_ON:
+        return before == NULL || json_is_false(before);
+    case DR_EDIT_TURN_OFF:
+        return after == NULL || json_is_false(after);
+    }
+    return false;
 }
 
-static const struct {
-    const char *keys;
-    bool (*is_narrower)(const json_t *before, const json_t *after);
-} rules[] = {
-    {"note run_time analyze allow_scan temp_index stop_balancer replicas strategy partition_keys "
-     "chunk_sizes",
-     is_harmless},
-    {"tuning max_items drift archive_days approve_factor approve_above", is_harmless}, /* below */
-    {"store dest", is_same_place},
-    {"where filter", keeps_members},
-    {"mask", has_fewer_members},
-    {"collections match keys prefixes types services", lists_fewer},
-    {"except keep", lists_more},
-    {"idle expire", is_longer},
-    {"irreversible whole_collection all_keys allow_triggers allow_misfits drop_when_empty "
-     "drop_partitions",
-     is_off},
-    {"no_ttl skip_referenced", was_off},
-};
+/* Where read_safeguards looks. find_weaker_key judges their edits. */
+static const char safeguard_keys[] =
+    "tuning max_items drift archive_days approve_factor approve_above";
 
 static bool is_key_wider(const char *key, const json_t *before, const json_t *after)
 {
@@ -193,12 +176,7 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
         return !json_is_string(old) || !json_is_string(now) || depends_on_context(before) ||
                !begins_with(dialect_of(before), json_string_value(old), json_string_value(now));
     }
-    for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++) {
-        if (dr_is_listed(key, rules[i].keys)) {
-            return !rules[i].is_narrower(old, now);
-        }
-    }
-    return true;
+    return !dr_is_listed(key, safeguard_keys) && !is_safe(dr_kind_key_safe_edit(key), old, now);
 }
 
 /* --- safeguards ------------------------------------------------------------------------------- */
@@ -305,12 +283,11 @@ bool dr_policy_is_wider(const char *before, const char *after, char key_out[DR_N
 
 json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const struct policy_edit *e)
 {
-    static const char *const ages[] = {"older_than", "keep_newest", "field", "field_type"};
     json_t *copy = json_deep_copy(job);
-    for (size_t i = 0; e->has_wider_age && i < sizeof ages / sizeof ages[0]; i++) {
-        (void)json_object_del(copy, ages[i]);
-        if (json_object_get(approved, ages[i]) != NULL) {
-            dr_json_put(&copy, ages[i], json_deep_copy(json_object_get(approved, ages[i])));
+    for (const char *const *key = dr_age_keys; e->has_wider_age && *key != NULL; key++) {
+        (void)json_object_del(copy, *key);
+        if (json_object_get(approved, *key) != NULL) {
+            dr_json_put(&copy, *key, json_deep_copy(json_object_get(approved, *key)));
         }
     }
     if (e->condition != NULL) {
@@ -354,10 +331,11 @@ json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *ke
 
 bool dr_policy_has_same_target(const json_t *a, const json_t *b)
 {
-    static const char *const keys[] = {"table", "collection", "collections"};
-    bool is = is_same_place(json_object_get(a, "store"), json_object_get(b, "store"));
-    for (size_t i = 0; is && i < sizeof keys / sizeof keys[0]; i++) {
-        is = is_same(json_object_get(a, keys[i]), json_object_get(b, keys[i]), false);
+    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+        const char *key = dr_kinds_at(i)->policy.table_key;
+        if (key != NULL && !is_same(json_object_get(a, key), json_object_get(b, key), false)) {
+            return false;
+        }
     }
-    return is;
+    return is_same_place(json_object_get(a, "store"), json_object_get(b, "store"));
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shows the keys of a stored job that its kind calls selecting, and its note. Any thread. */
+/* Shows the keys of a stored job that its kind shows, and its note. Any thread. */
 #include "engine/operation/selection.h"
 
 #include <string.h>
@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "base/secret.h"
+#include "engine/key.h"
 #include "engine/operation/show.h"
 #include "engine/plan/columns.h"
 
@@ -48,17 +49,11 @@ static json_t *hide(const char *key, json_t *value)
 
 static json_t *select_keys(const struct dr_kind *kind, const json_t *job)
 {
-    if (job == NULL || kind == NULL || kind->selecting == NULL) {
+    if (job == NULL || kind == NULL) {
         return json_null();
     }
-    json_t *selection = json_object();
-    for (const struct dr_kind_key *k = kind->selecting; k->name != NULL; k++) {
-        json_t *value = json_object_get(job, k->name);
-        if (value != NULL) {
-            dr_json_put(&selection, k->name, hide(k->name, value));
-        }
-    }
-    return selection;
+    DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(kind, job);
+    return hide("", shown);
 }
 
 json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job)

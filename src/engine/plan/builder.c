@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects what a kind adds to a plan. Pure. */
+#include "engine/key.h"
 #include "engine/plan/plan_private.h"
 
 #include <assert.h>
@@ -138,13 +139,16 @@ void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warn
                                           : dr_plan_text(p, "%s; %s", part->warning, warning);
 }
 
-void dr_plan_select_by(struct dr_plan *p, const char *const *keys)
+void dr_plan_hash_keys(struct dr_plan *p)
 {
     DR_AUTO(json) json_t *chosen = json_object();
-    for (; *keys != NULL; keys++) {
-        json_t *value = json_object_get(p->request->json, *keys);
-        if (value != NULL && json_object_set(chosen, *keys, value) != 0) {
-            p->has_failed = true;
+    const char *key;
+    json_t *value;
+    json_object_foreach(p->request->json, key, value)
+    {
+        const struct dr_option *o = dr_kind_key_find(p->request->kind, key);
+        if (o != NULL && (o->traits & DR_KEY_HASHED) != 0) {
+            p->has_failed |= json_object_set(chosen, key, value) != 0;
         }
     }
     p->selection = keep_text(p, dr_json_text(chosen));

@@ -104,8 +104,8 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
 /* For the estimate of free space, and for "analyze". The names must live as long as the plan. */
 void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table);
 void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning);
-/* Sets `selection` to these keys of the job. The list ends with NULL. */
-void dr_plan_select_by(struct dr_plan *p, const char *const *keys);
+/* Sets `selection` to the job's keys that have DR_KEY_HASHED. */
+void dr_plan_hash_keys(struct dr_plan *p);
 
 /* The surveyed collection "database.name", or NULL. */
 const struct dr_collection *dr_plan_find(const struct dr_plan *p, const char *name);

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "base/units.h"
+#include "base/words.h"
+#include "engine/key.h"
 #include "engine/plan/columns.h"
 
 /* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
@@ -143,13 +145,15 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
 {
     struct dr_plan p = {.request = r, .scope = json_array()};
     *out = NULL;
-    for (const struct dr_kind_key *k = r->kind->selecting; k != NULL && k->name != NULL; k++) {
-        const json_t *value = k->is_in_target ? NULL : json_object_get(r->json, k->name);
-        DR_AUTO(free) char *text = value != NULL ? dr_json_text(value) : NULL;
-        if (text != NULL) {
-            dr_plan_add_scope(&p, k->name, "%s", text);
-        } else if (value != NULL) {
-            p.has_failed = true;
+    DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
+    const char *key;
+    json_t *value;
+    json_object_foreach(shown, key, value)
+    {
+        if ((dr_kind_key_find(r->kind, key)->traits & DR_KEY_IN_TARGET) == 0) {
+            DR_AUTO(free) char *text = dr_json_text(value);
+            p.has_failed |= text == NULL;
+            dr_plan_add_scope(&p, key, "%s", dr_or_empty(text));
         }
     }
     dr_plan_finish_scope(&p, true);

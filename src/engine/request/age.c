@@ -22,10 +22,15 @@ enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err)
                : dr_fail(err, DR_USAGE, "this command needs --filter or --older-than");
 }
 
+const char *const dr_age_keys[] = {"older_than", "keep_newest", "field", "field_type", NULL};
+
 bool dr_age_is_key(const char *name)
 {
-    return strcmp(name, "older_than") == 0 || strcmp(name, "keep_newest") == 0 ||
-           strcmp(name, "field") == 0 || strcmp(name, "field_type") == 0;
+    const char *const *key = dr_age_keys;
+    while (*key != NULL && strcmp(*key, name) != 0) {
+        key++;
+    }
+    return *key != NULL;
 }
 
 static uint64_t length_ms(struct dr_age_span span, uint64_t year_days, uint64_t month_days)
@@ -63,18 +68,18 @@ static bool has_shorter_tenant(const struct dr_age *listing, const struct dr_age
                                bool is_listing_after)
 {
     DR_AUTO(json) json_t *index = index_tenants(other);
-    bool is_so = index == NULL;
-    for (size_t g = 0; !is_so && g < listing->group_count; g++) {
+    bool is_shorter = index == NULL;
+    for (size_t g = 0; !is_shorter && g < listing->group_count; g++) {
         const struct dr_age_group *group = &listing->group[g];
-        for (size_t i = 0; !is_so && i < group->count; i++) {
+        for (size_t i = 0; !is_shorter && i < group->count; i++) {
             const json_t *found = json_object_get(index, group->tenant[i]);
             const struct dr_age_span span =
                 found == NULL ? other->span : other->group[json_integer_value(found)].span;
-            is_so = is_listing_after ? can_be_shorter(group->span, span)
-                                     : can_be_shorter(span, group->span);
+            is_shorter = is_listing_after ? can_be_shorter(group->span, span)
+                                          : can_be_shorter(span, group->span);
         }
     }
-    return is_so;
+    return is_shorter;
 }
 
 static bool is_limit_wider(const struct dr_age *before, const struct dr_age *after)
@@ -93,14 +98,14 @@ static bool is_limit_wider(const struct dr_age *before, const struct dr_age *aft
 /* A further column only splits the parents, so more items are kept. */
 static bool is_newest_wider(const struct dr_newest *before, const struct dr_newest *after)
 {
-    bool is_so = after->count < before->count || !dr_is_same_text(before->by, after->by);
-    for (uint32_t i = 0; !is_so && i < before->per_count; i++) {
-        is_so = true;
+    bool is_wider = after->count < before->count || !dr_is_same_text(before->by, after->by);
+    for (uint32_t i = 0; !is_wider && i < before->per_count; i++) {
+        is_wider = true;
         for (uint32_t k = 0; k < after->per_count; k++) {
-            is_so = is_so && !dr_is_same_text(before->per[i], after->per[k]);
+            is_wider = is_wider && !dr_is_same_text(before->per[i], after->per[k]);
         }
     }
-    return before->count > 0 && is_so;
+    return before->count > 0 && is_wider;
 }
 
 bool dr_age_can_select_more(const json_t *before, const json_t *after)

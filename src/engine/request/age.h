@@ -13,7 +13,7 @@
 /* clang-format off */
 #define DR_OPTIONS_OLDER_THAN \
     {"older-than", "AGE", "only what is older than this: 30d, 6mo, 7y, or 0 for the past", \
-     DR_OPT_TEXT, .key = "older_than.age"}, \
+     DR_OPT_TEXT, .key = "older_than.age", .shown = 3, .traits = DR_KEY_SELECTS}, \
     {"field", "NAME", "the column or field with the time", DR_OPT_TEXT, \
      .key = "older_than.column"}, \
     {"field-type", "TYPE", "date, text, seconds, milliseconds, ... (default: by its values)", \
@@ -27,7 +27,7 @@
     {"age-for", "TENANT=AGE", "another age for one tenant, or forever; may be repeated", \
      DR_OPT_TEXT, .key = "older_than.ages", .is_many = true}, \
     {"keep-newest", "N", "keep the newest N, and select the others", DR_OPT_U64, \
-     .key = "keep_newest.count"}, \
+     .key = "keep_newest.count", .shown = 3, .traits = DR_KEY_SELECTS}, \
     {"newest-by", "NAME", "the column or field that says what is newer (default: --field)", \
      DR_OPT_TEXT, .key = "keep_newest.by"}, \
     {"newest-per", "NAME", "keep that many for each value of this; may be repeated", \
@@ -44,7 +44,8 @@ DR_MUST enum dr_code dr_age_read(struct dr_jr *jr, struct dr_request *r, unsigne
 /* A form's `finish`: DR_USAGE unless the job has "filter" or "older_than". */
 DR_MUST enum dr_code dr_age_need_filter(struct dr_draft *d, struct dr_err *err);
 
-/* Whether the job key is one that dr_age_can_select_more judges. */
+/* The job keys that dr_age_can_select_more judges. Ends with NULL. */
+extern const char *const dr_age_keys[];
 bool dr_age_is_key(const char *name);
 /* Whether `after` could select an item that `before` does not, at the same moment and if all their
  * other keys are equal. True when in doubt, such as for an invalid job. Pure. */

@@ -12,6 +12,11 @@ enum { DR_ARCHIVE_DAYS_DEFAULT = 30 };
 void dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
+/* Reads keys with DR_KEY_READ into r->details: a flag into a bool, a count or seconds into a
+ * uint64_t, a text as a name. `names` are separated by spaces. */
+void dr_request_read_keys(struct dr_jr *jr, struct dr_request *r, const char *names);
+/* The same for all such keys that have not been read yet. */
+void dr_request_read_other_keys(struct dr_jr *jr, struct dr_request *r);
 /* The keys of DR_OPTIONS_SQL_CONSENT, for kinds that erase rows of SQL tables. */
 void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r);
 /* "collections", when the job has it: names, each once, at least one ("none" must never be read as

@@ -11,6 +11,7 @@
 #include "base/spool.h"
 #include "base/str.h"
 #include "data/mongosh.h"
+#include "engine/key.h"
 
 enum {
     ARENA_BLOCK_BYTES = 4096,
@@ -50,12 +51,6 @@ enum dr_code dr_request_check_name(const char *where, const char *name, struct d
     return DR_OK;
 }
 
-/* Copy into the arena; a failure sticks in the reader. */
-static void copy_text(const char *text, struct dr_arena *a, const char **out)
-{
-    *out = dr_arena_strdup(a, text);
-}
-
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out)
 {
     const char *name = NULL;
@@ -66,7 +61,46 @@ void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a,
     (void)snprintf(where, sizeof where, "%.460s.%s", jr->path, key);
     jr->rc = dr_request_check_name(where, name, jr->err);
     if (jr->rc == DR_OK) {
-        copy_text(name, a, out);
+        *out = dr_arena_strdup(a, name);
+    }
+}
+
+static void read_row(struct dr_jr *jr, struct dr_request *r, const struct dr_option *o)
+{
+    void *field = (char *)r->details + o->at;
+    const char *text = NULL;
+    assert((o->traits & DR_KEY_READ) != 0 && o->at < r->kind->details_bytes && !o->is_many);
+    if (o->type == DR_OPT_FLAG) {
+        (void)dr_jr_bool(jr, o->key, false, field);
+    } else if (o->type == DR_OPT_U64) {
+        (void)dr_jr_count(jr, o->key, o->is_required, o->min, o->max, field);
+    } else if (o->type == DR_OPT_DURATION) {
+        (void)dr_jr_span(jr, o->key, o->is_required, DR_SECOND_MS, o->min, o->max, field);
+    } else if (o->is_required || dr_jr_string(jr, o->key, false, &text)) {
+        assert(o->type == DR_OPT_TEXT);
+        dr_request_read_name(jr, o->key, r->arena, field);
+    }
+}
+
+void dr_request_read_keys(struct dr_jr *jr, struct dr_request *r, const char *names)
+{
+    DR_AUTO(free) char *list = dr_strdup(names);
+    for (char *rest = list; rest != NULL;) {
+        read_row(jr, r, dr_kind_key_find(r->kind, strsep(&rest, " ")));
+    }
+}
+
+void dr_request_read_other_keys(struct dr_jr *jr, struct dr_request *r)
+{
+    const struct dr_option *o;
+    for (size_t i = 0; (o = dr_kind_key_at(r->kind, i)) != NULL; i++) {
+        bool is_due = (o->traits & DR_KEY_READ) != 0;
+        for (unsigned k = 0; is_due && k < jr->known_count; k++) {
+            is_due = strcmp(jr->known[k], o->key) != 0;
+        }
+        if (is_due) {
+            read_row(jr, r, o);
+        }
     }
 }
 
@@ -95,7 +129,7 @@ static void read_store(struct dr_jr *jr, struct dr_request *r)
                          jr->path, URL_BYTES_MAX);
         return;
     }
-    copy_text(url, r->arena, &r->store_url);
+    r->store_url = dr_arena_strdup(r->arena, url);
 }
 
 static void read_note(struct dr_jr *jr, struct dr_request *r)
@@ -111,7 +145,7 @@ static void read_note(struct dr_jr *jr, struct dr_request *r)
         return;
     }
     char shown[DR_REQUEST_NOTE_BYTES_MAX + 1];
-    copy_text(dr_secret_hide(note, strlen(note), shown, sizeof shown), r->arena, &r->note);
+    r->note = dr_arena_strdup(r->arena, dr_secret_hide(note, strlen(note), shown, sizeof shown));
 }
 
 static void read_tuning(struct dr_jr *jr, struct dr_request *r)

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
+#include "engine/key.h"
 #include "engine/request/parse.h"
 
 static const char *oddity_of_text(const char *text, bool is_name)
@@ -42,16 +43,20 @@ static const char *oddity_of(json_t *j, bool is_name)
 
 void dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
 {
-    const struct dr_kind_key *key = r->kind->selecting;
-    for (; key != NULL && key->name != NULL; key++) {
-        const char *found = oddity_of(json_object_get(r->json, key->name), key->holds_names);
+    DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
+    const char *key;
+    json_t *value;
+    json_object_foreach(shown, key, value)
+    {
+        const char *found =
+            oddity_of(value, (dr_kind_key_find(r->kind, key)->traits & DR_KEY_NAMES) != 0);
         if (found == NULL) {
             continue;
         }
         dr_request_warn(r, err,
                         "the text given with \"%s\" has %s and is used exactly so; retype it "
                         "unless it is stored that way",
-                        key->name, found);
+                        key, found);
         if (r->spelling_hint == NULL) {
             r->spelling_hint = r->warning[r->warning_count - 1];
         }

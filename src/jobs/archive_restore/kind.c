@@ -2,11 +2,13 @@
 /* Describes the kind "archive.restore" to the rest of drover. */
 #include <text/jobs/archive_restore/schema.yaml.h>
 
+#include "engine/option.h"
 #include "jobs/archive_restore/restore_private.h"
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "operation"}, {.name = "table", .holds_names = true}, {.name = "keys"},
-    {.name = "filter"},    {.name = "into", .holds_names = true},  {0},
+static const struct dr_option keys[] = {
+    {.key = "operation", .shown = 1, .traits = DR_KEY_SELECTS},
+    {.key = "options", .traits = DR_KEY_HASHED},
+    {0},
 };
 
 const struct dr_kind dr_archive_restore_kind = {
@@ -16,7 +18,7 @@ const struct dr_kind dr_archive_restore_kind = {
     .say = {"restore", "restores", "restored", "items"},
     .form = &restore_form,
     .runner = &restore_runner,
-    .selecting = selecting,
+    .keys = keys,
     .has_own_database = true,
     .keeps_order = true,
     .details_bytes = sizeof(struct restore_job),

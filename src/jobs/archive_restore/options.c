@@ -11,7 +11,7 @@ static const struct dr_option options[] = {
     {"url", "URL", "another database, or a new address or password for the same one", DR_OPT_TEXT,
      .key = "store", .is_url = true},
     {"same-database", NULL, "it is the operation's database, although nothing shows that",
-     DR_OPT_FLAG, .key = "same_database"},
+     DR_OPT_FLAG, .key = "same_database", .traits = DR_KEY_PLAIN},
     DR_OPTIONS_FIT,
     {"dry-run", NULL, "show what would come back and what would not; write nothing",
      .type = DR_OPT_FLAG},

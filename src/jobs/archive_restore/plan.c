@@ -114,8 +114,6 @@ static void add_creations(struct dr_plan *p)
 
 enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"operation", "table",   "keys", "filter",
-                                            "into",      "options", NULL};
     json_t *tables = json_object_get(p->extra, "tables");
     json_t *nodes = json_object_get(p->extra, "nodes");
     const char *rows = rows_text(p, tables);
@@ -124,7 +122,7 @@ enum dr_code restore_plan(struct dr_plan *p, struct dr_err *err)
                      json_object_get(p->extra, "erased"), "rows", rows));
     const char *node;
     json_t *items;
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     add_selection(p);
     dr_plan_add_scope(p, "items", "%s", rows);
     add_target(p, tables);

@@ -4,14 +4,6 @@
 
 #include <text/jobs/purge/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "collection", .holds_names = true, .is_in_target = true},
-    {.name = "filter"},
-    {.name = "older_than"},
-    {0},
-};
-
 extern const struct dr_form dr_purge_form; /* options.c */
 
 const struct dr_kind dr_purge_kind = {
@@ -23,7 +15,6 @@ const struct dr_kind dr_purge_kind = {
                .keys = "",
                .table_key = "collection"},
     .form = &dr_purge_form,
-    .selecting = selecting,
     .details_bytes = sizeof(struct dr_purge),
     .parse = dr_purge_parse,
     .guard = dr_purge_guard,

@@ -14,15 +14,17 @@ static const struct dr_option options[] = {
     {"url", "URL", "the bucket: s3://BUCKET", DR_OPT_TEXT, .key = "store", .is_required = true,
      .is_url = true},
     {"prefix", "FOLDER", "the objects below this folder, such as users/4; may be repeated",
-     DR_OPT_TEXT, .key = "prefixes", .is_many = true},
+     DR_OPT_TEXT, .key = "prefixes", .is_many = true, .shown = 1,
+     .traits = DR_KEY_TARGET | DR_KEY_HASHED, .safe_edit = DR_EDIT_FEWER_ITEMS},
     {"prefixes-from", "FILE", "the folders in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
     {"object", "NAME", "the object with this name; may be repeated", DR_OPT_TEXT, .key = "keys",
-     .is_many = true},
+     .is_many = true, .shown = 1, .traits = DR_KEY_TARGET | DR_KEY_HASHED,
+     .safe_edit = DR_EDIT_FEWER_ITEMS},
     {"keys-from", "FILE", "the objects in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
     {"older-than", "AGE", "only objects that were last changed before this: 30d, 6mo, 7y",
-     DR_OPT_TEXT, .key = "older_than.age"},
+     DR_OPT_TEXT, .key = "older_than.age", .shown = 2, .traits = DR_KEY_SELECTS},
     {"whole-collection", NULL, "allow a purge of every object of the bucket", DR_OPT_FLAG,
      .key = "whole_collection"},
     DR_OPTIONS_ERASE,
@@ -69,21 +71,12 @@ static const struct dr_form form = {
     .finish = finish,
 };
 
-/* The plan shows the lists, which can be long. */
-static const struct dr_kind_key selecting[] = {
-    {.name = "prefixes", .holds_names = true, .is_in_target = true},
-    {.name = "keys", .holds_names = true, .is_in_target = true},
-    {.name = "older_than"},
-    {0},
-};
-
 const struct dr_kind dr_s3_purge_kind = {
     .name = "s3.purge",
     .schema = schema_yaml,
     .summary = "Erase the objects of an S3 bucket by name, prefix or age",
     .say = {"erase", "erases", "erased", "objects"},
     .form = &form,
-    .selecting = selecting,
     .policy = {.engines = "s3"},
     .has_own_database = true,
     .needs_spec = true,

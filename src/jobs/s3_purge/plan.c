@@ -83,7 +83,6 @@ static void add_scope(struct dr_plan *p, const struct dr_s3_purge *d)
 
 enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"keys", "prefixes", "older_than", NULL};
     const struct dr_collection *c = p->survey->collection;
     struct steps *s = dr_plan_alloc(p, sizeof *s);
     s->chosen = dr_plan_alloc(p, c->chunk_count * sizeof *s->chosen);
@@ -93,7 +92,7 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     s->part.strategy = DR_BY_KEY_LIST;
     s->part.why = "lists the objects by their names";
     s->part.estimated = c->rows_matched;
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     add_scope(p, s->job);
     if (dr_json_get_flag(p->extra, "suspended") && !p->request->irreversible) {
         dr_plan_warn(p, &s->part,

@@ -11,11 +11,13 @@
 /* clang-format off */
 #define DR_OPTIONS_FAMILY \
     {"keep", "TABLE", "never touch this table, so its parents stay; may be repeated", \
-     DR_OPT_TEXT, .key = "keep", .is_many = true}, \
+     DR_OPT_TEXT, .key = "keep", .is_many = true, .shown = 7, \
+     .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_MORE_ITEMS}, \
     {"relation", "TABLE.COL=PARENT", "a foreign key that is not declared; may be repeated", \
      DR_OPT_TEXT, .is_many = true}, \
     {"skip-referenced", NULL, "leave and count rows that something still refers to", \
-     DR_OPT_FLAG, .key = "skip_referenced"}
+     DR_OPT_FLAG, .key = "skip_referenced", .shown = 9, .traits = DR_KEY_PLAIN, \
+     .safe_edit = DR_EDIT_TURN_ON}
 /* clang-format on */
 
 /* Makes the draft a job of this kind if its options ask for that. `option` is the command's switch

@@ -5,6 +5,7 @@
 #include <text/jobs/subject_erase/schema.yaml.h>
 
 #include "base/secret.h"
+#include "engine/option.h"
 #include "engine/queue/queue.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -138,7 +139,10 @@ static void release(void *details)
     json_decref(e->known);
 }
 
-static const struct dr_kind_key selecting[] = {{.name = "people_count", .is_in_target = true}, {0}};
+static const struct dr_option keys[] = {
+    {.key = "people_count", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {0},
+};
 
 const struct dr_kind dr_subject_erase_kind = {
     .name = "subject.erase",
@@ -147,7 +151,7 @@ const struct dr_kind dr_subject_erase_kind = {
     .say = {"erase", "erases", "erased or masked", "items"},
     .form = &subject_form,
     .runner = &subject_runner,
-    .selecting = selecting,
+    .keys = keys,
     .fixed_store = SUBJECT_RUNNER ":",
     .has_own_database = true,
     .keeps_order = true,

@@ -6,12 +6,6 @@
 
 #include "jobs/sql/family/kind.h"
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "collections", .holds_names = true},
-    {0},
-};
-
 extern const struct dr_form dr_tenant_drop_form; /* options.c */
 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
@@ -33,7 +27,6 @@ const struct dr_kind dr_tenant_drop_kind = {
     .say = {"erase", "erases", "erased", "items"},
     .policy = {.engines = "sqlite mysql postgres mongodb", .keys = "", .table_key = "collections"},
     .form = &dr_tenant_drop_form,
-    .selecting = selecting,
     .details_bytes = sizeof(struct dr_tenant_drop),
     .parse = dr_tenant_drop_parse,
     .survey = survey,

@@ -6,16 +6,17 @@
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
-     .key = "collections", .is_many = true},
+     .key = "collections", .is_many = true, .shown = 2, .traits = DR_KEY_PLAIN | DR_KEY_NAMES,
+     .safe_edit = DR_EDIT_FEWER_ITEMS},
     {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
-     .key = "drop_when_empty"},
+     .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
      .type = DR_OPT_TEXT},
     DR_OPTIONS_FAMILY,
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTION_STORE,
     {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant-column",
-     DR_OPT_TEXT, .key = "database"},
+     DR_OPT_TEXT, .key = "database", .shown = 1, .traits = DR_KEY_TARGET},
     DR_OPTIONS_ERASE,
     {0},
 };

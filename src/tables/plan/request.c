@@ -6,6 +6,7 @@
 #include <string.h>
 #include <text/tables/plan/schema.yaml.h>
 
+#include "engine/option.h"
 #include "engine/request/parse.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
@@ -516,21 +517,21 @@ extern const struct dr_form dr_table_create_form, dr_table_rebalance_form, dr_ta
     dr_table_undistribute_form;
 
 /* A confirmation shows the plan's own lines instead. */
-static const struct dr_kind_key selecting[] = {
-    {.name = "table", .is_in_target = true},
-    {.name = "node", .is_in_target = true},
-    {.name = "url", .is_in_target = true},
-    {.name = "columns", .is_in_target = true},
-    {.name = "extra", .is_in_target = true},
-    {.name = "shards", .is_in_target = true},
-    {.name = "rf", .is_in_target = true},
-    {.name = "nodes", .is_in_target = true},
-    {.name = "add", .is_in_target = true},
-    {.name = "remove", .is_in_target = true},
-    {.name = "fronts", .is_in_target = true},
-    {.name = "do", .is_in_target = true},
-    {.name = "undo", .is_in_target = true},
-    {.name = "accept", .is_in_target = true},
+static const struct dr_option keys[] = {
+    {.key = "table", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "node", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "url", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "columns", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "extra", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "shards", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "rf", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "nodes", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "add", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "remove", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "fronts", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "do", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "undo", .shown = 1, .traits = DR_KEY_IN_TARGET},
+    {.key = "accept", .shown = 1, .traits = DR_KEY_IN_TARGET},
     {0},
 };
 
@@ -538,7 +539,7 @@ static const struct dr_kind_key selecting[] = {
     .say = {"copy", "copies", "copied", "rows"}, .runner = &dr_table_runner,                       \
     .fixed_store = DR_TABLE_URL, .has_own_database = true, .needs_spec = true,                     \
     .details_bytes = sizeof(struct dr_table_job), .guard = guard_table, .resolve = resolve_table,  \
-    .plan = table_plan, .selecting = selecting, .schema = schema_yaml
+    .plan = table_plan, .keys = keys, .schema = schema_yaml
 
 static const struct dr_kind create = {
     .name = "table.create",

@@ -4,10 +4,10 @@
 
 #include <text/jobs/mongodb/drop/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "collections", .holds_names = true},
-    {.name = "filter"},
+#include "engine/option.h"
+
+static const struct dr_option keys[] = {
+    {.key = "chunk_sizes", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
     {0},
 };
 
@@ -23,7 +23,7 @@ const struct dr_kind dr_mongodb_drop_kind = {
                .table_key = "collections",
                .has_database_in_url = true},
     .form = &dr_mongodb_drop_form,
-    .selecting = selecting,
+    .keys = keys,
     .needs_spec = true,
     .keeps_order = true,
     .details_bytes = sizeof(struct dr_mongodb_drop),

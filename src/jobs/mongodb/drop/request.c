@@ -203,9 +203,7 @@ enum dr_code dr_mongodb_drop_parse(struct dr_jr *jr, struct dr_request *r, struc
 {
     struct dr_mongodb_drop *d = r->details;
     bool has_sizes = true;
-    (void)dr_jr_bool(jr, "drop_when_empty", false, &d->drop_when_empty);
-    (void)dr_jr_bool(jr, "time_series", false, &d->takes_time_series);
-    (void)dr_jr_bool(jr, "again", false, &d->again);
+    dr_request_read_other_keys(jr, r);
     (void)dr_jr_bool(jr, "chunk_sizes", false, &has_sizes); /* read by the adapter */
     DR_TRY(dr_mongodb_drop_parse_shared(jr, r, err));
     if (d->temp_index && !d->has_filter) {

@@ -6,6 +6,7 @@
 #include <text/jobs/mongodb/mask/schema.yaml.h>
 
 #include "engine/plan/mask.h"
+#include "jobs/mongodb/purge/options.h"
 
 struct mongodb_mask {
     struct dr_mongodb_drop purge; /* first, for the functions of that kind */
@@ -44,20 +45,6 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     return dr_mongodb_purge_plan(p, err);
 }
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "collections", .holds_names = true},
-    {.name = "older_than"},
-    {.name = "keep_newest"},
-    {.name = "field", .holds_names = true},
-    {.name = "field_type"},
-    {.name = "tenant_field", .holds_names = true},
-    {.name = "tenant", .holds_names = true},
-    {.name = "filter"},
-    {.name = "mask", .is_in_target = true}, /* the plan says it in words */
-    {0},
-};
-
 extern const struct dr_form dr_mongodb_mask_form; /* options.c */
 
 const struct dr_kind dr_mongodb_mask_kind = {
@@ -70,7 +57,7 @@ const struct dr_kind dr_mongodb_mask_kind = {
                .has_database_in_url = true},
     .schema = schema_yaml,
     .form = &dr_mongodb_mask_form,
-    .selecting = selecting,
+    .keys = dr_mongodb_purge_keys,
     .needs_spec = true,
     .keeps_order = true,
     .details_bytes = sizeof(struct mongodb_mask),

@@ -4,20 +4,20 @@
 
 #include <text/jobs/mongodb/purge/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "collections", .holds_names = true},
-    {.name = "older_than"},
-    {.name = "keep_newest"},
-    {.name = "field", .holds_names = true},
-    {.name = "field_type"},
-    {.name = "tenant_field", .holds_names = true},
-    {.name = "tenant", .holds_names = true},
-    {.name = "filter"},
+#include "jobs/mongodb/purge/options.h"
+
+const struct dr_option dr_mongodb_purge_keys[] = {
+    {.key = "field", .shown = 4, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
+    {.key = "field_type", .shown = 4, .traits = DR_KEY_SELECTS},
+    {.key = "tenant_field", .shown = 4, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
+    {.key = "tenant", .shown = 4, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
+    {.key = "exact_types", .traits = DR_KEY_PLAIN},
+    {.key = "mask",
+     .shown = 6,
+     .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
+     .safe_edit = DR_EDIT_FEWER_MEMBERS},
     {0},
 };
-
-extern const struct dr_form dr_mongodb_purge_form; /* options.c */
 
 const struct dr_kind dr_mongodb_purge_kind = {
     .name = "mongodb.purge",
@@ -26,7 +26,7 @@ const struct dr_kind dr_mongodb_purge_kind = {
     .say = {"erase", "erases", "erased", "documents"},
     .policy = {.engines = "mongodb", .table_key = "collections", .has_database_in_url = true},
     .form = &dr_mongodb_purge_form,
-    .selecting = selecting,
+    .keys = dr_mongodb_purge_keys,
     .needs_spec = true,
     .keeps_order = true,
     .details_bytes = sizeof(struct dr_mongodb_drop),

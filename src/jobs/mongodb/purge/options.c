@@ -3,30 +3,11 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "engine/option_shared.h"
-#include "engine/request/age.h"
 #include "jobs/mongodb/drop/config.h"
+#include "jobs/mongodb/purge/options.h"
 
 static const struct dr_option options[] = {
-    {"url", "URL", "the server, replica set or router: mongodb://host:27017", DR_OPT_TEXT,
-     .key = "store", .is_required = true, .is_url = true},
-    {"database", "NAME", "the database", DR_OPT_TEXT, .key = "database", .is_required = true},
-    {"collection", "NAME", "the collection; repeat it, or - for standard input", DR_OPT_NAME,
-     .key = "collections", .is_many = true},
-    DR_OPTIONS_AGE,
-    {"tenant-field", "FIELD=VALUE", "one customer, in every collection that has the field",
-     .type = DR_OPT_TEXT},
-    {"filter", "QUERY", "only documents that match; needs one --collection", DR_OPT_QUERY,
-     .key = "filter"},
-    {"write-concern", "JSON", "default {\"w\": \"majority\", \"j\": true}", .type = DR_OPT_JSON},
-    {"stop-balancer", NULL, "turn off balancing of the collections while the job runs", DR_OPT_FLAG,
-     .key = "stop_balancer"},
-    {"temp-index", NULL, "make an index for the selection and remove it afterwards", DR_OPT_FLAG,
-     .key = "temp_index"},
-    {"whole-collection", NULL, "allow a selection that matches every document", DR_OPT_FLAG,
-     .key = "whole_collection"},
-    DR_OPTIONS_ERASE,
-    {0},
+    DR_OPTIONS_MONGODB_TARGET, DR_OPTIONS_AGE, DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {0},
 };
 
 static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr_err *err)

@@ -28,14 +28,10 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
 
 enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    /* Without the cut-off, so that a plan can be confirmed by its hash a moment later. */
-    static const char *const keys[] = {"older_than",   "field",  "field_type",
-                                       "tenant_field", "tenant", "filter",
-                                       "keep_newest",  "mask",   NULL};
     const json_t *selection = json_object_get(p->extra, "selection");
     const char *name = NULL;
     json_t *facts = NULL;
-    dr_plan_select_by(p, keys);
+    dr_plan_hash_keys(p); /* not the cut-off, so that the hash can confirm the plan later */
     json_object_foreach(json_object_get(selection, "facts"), name, facts)
     {
         describe_collection(p, name, facts);

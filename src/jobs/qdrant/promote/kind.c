@@ -2,12 +2,11 @@
 /* Describes the kind "qdrant.promote" to the rest of drover. */
 #include <text/jobs/qdrant/promote/schema.yaml.h>
 
+#include "engine/option.h"
 #include "jobs/qdrant/promote/promote_private.h"
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "collection", .holds_names = true, .is_in_target = true},
-    {.name = "default_shard_key", .holds_names = true},
-    {.name = "storage"},
+static const struct dr_option keys[] = {
+    {.key = "peer_check", .traits = DR_KEY_PLAIN},
     {0},
 };
 
@@ -18,7 +17,7 @@ const struct dr_kind dr_qdrant_promote_kind = {
     .say = {"promote", "promotes", "promoted", "shards"},
     .form = &promote_form,
     .runner = &promote_runner,
-    .selecting = selecting,
+    .keys = keys,
     .file_key = "storage",
     .has_own_database = true,
     .parse = promote_parse,

@@ -9,9 +9,9 @@
 
 static const struct dr_option options[] = {
     {"collection", "NAME", "the collection; not an alias", DR_OPT_TEXT, .key = "collection",
-     .is_required = true},
+     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
     {"default-shard-key", "K", "the key all shards get (default \"default\")", DR_OPT_TEXT,
-     .key = "default_shard_key"},
+     .key = "default_shard_key", .shown = 1, .traits = DR_KEY_PLAIN | DR_KEY_NAMES},
     {"url", "URL", "check or verify the running cluster; repeat it for each peer", DR_OPT_TEXT,
      .is_many = true, .is_url = true, .is_question = true},
     {"baseline", "FILE", "with --url: record the count and some ids there, or compare with them",
@@ -19,7 +19,7 @@ static const struct dr_option options[] = {
     {"verify", NULL, "with --url: fail unless the collection is promoted", DR_OPT_FLAG,
      .is_question = true},
     {"storage", "DIR", "the storage folder of a stopped peer; may be repeated", DR_OPT_TEXT,
-     .key = "storage", .is_many = true},
+     .key = "storage", .is_many = true, .shown = 1, .traits = DR_KEY_FILE},
     {"no-peer-check", NULL, "go on although something listens at another peer's address",
      .type = DR_OPT_FLAG},
     {"confirm", NULL, "only confirm from folders and receipts that all peers are promoted",

@@ -11,8 +11,9 @@ static const struct dr_option options[] = {
     {"url", "URL", "any peer of the cluster: http://host:6333", DR_OPT_TEXT, .key = "store",
      .is_required = true, .is_url = true},
     {"collection", "NAME", "the collection, or an alias of it", DR_OPT_TEXT, .key = "collection",
-     .is_required = true},
-    {"filter", "JSON", "the points to erase, as a filter of Qdrant", DR_OPT_JSON, .key = "filter"},
+     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
+    {"filter", "JSON", "the points to erase, as a filter of Qdrant", DR_OPT_JSON, .key = "filter",
+     .shown = 2, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"whole-collection", NULL, "allow a filter that matches every point", DR_OPT_FLAG,
      .key = "whole_collection"},
@@ -31,10 +32,8 @@ static const struct dr_form form = {
     .finish = dr_age_need_filter,
 };
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "collection", .holds_names = true, .is_in_target = true},
-    {.name = "filter"},
-    {.name = "older_than"},
+static const struct dr_option keys[] = {
+    {.key = "resolved", .traits = DR_KEY_HASHED},
     {0},
 };
 
@@ -45,7 +44,7 @@ const struct dr_kind dr_qdrant_purge_kind = {
     .say = {"erase", "erases", "erased", "points"},
     .policy = {.engines = "qdrant", .table_key = "collection"},
     .form = &form,
-    .selecting = selecting,
+    .keys = keys,
     .has_own_database = true,
     .needs_spec = true,
     .details_bytes = sizeof(struct dr_qdrant_purge),

@@ -74,7 +74,6 @@ static void add_steps(struct dr_plan *p, struct dr_plan_part *part)
 
 enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"filter", "resolved", "older_than", NULL};
     const struct dr_qdrant_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     struct dr_plan_part *part = dr_plan_alloc(p, sizeof *part);
@@ -97,7 +96,7 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     }
     part->is_estimate_known = true;
     part->estimated = c->rows_matched;
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     if (strcmp(d->collection, d->resolved) != 0) {
         dr_plan_add_scope(p, "alias of", "%s", d->resolved);
     }

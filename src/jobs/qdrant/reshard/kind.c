@@ -4,17 +4,6 @@
 
 #include "jobs/qdrant/reshard/reshard_private.h"
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "collection", .holds_names = true, .is_in_target = true},
-    {.name = "into", .holds_names = true},
-    {.name = "alias", .holds_names = true},
-    {.name = "default_shard_key", .holds_names = true},
-    {.name = "shard_key_field", .holds_names = true},
-    {.name = "dedicated", .holds_names = true},
-    {.name = "shard_number"},
-    {0},
-};
-
 const struct dr_kind dr_qdrant_reshard_kind = {
     .name = "qdrant.reshard",
     .schema = schema_yaml,
@@ -22,7 +11,6 @@ const struct dr_kind dr_qdrant_reshard_kind = {
     .say = {"copy", "copies", "copied", "points"},
     .form = &reshard_form,
     .runner = &reshard_runner,
-    .selecting = selecting,
     .has_own_database = true,
     .details_bytes = sizeof(struct reshard_job),
     .parse = reshard_parse,

@@ -4,16 +4,8 @@
 
 #include "engine/request/parse.h"
 
-enum { HOLD_S = 24 * 3600, HOLD_S_MAX = 365 * 24 * 3600, SHARDS_MAX = 10000 };
+enum { HOLD_S = 24 * 3600, SHARDS_MAX = 10000 };
 enum { BATCH_POINTS_MIN = 256, BATCH_TARGET_MS = 2000 };
-
-static void read_optional_name(struct dr_jr *jr, struct dr_request *r, const char *key,
-                               const char **out)
-{
-    if (dr_jr_string(jr, key, false, out)) {
-        dr_request_read_name(jr, key, r->arena, out);
-    }
-}
 
 /* Qdrant refuses these characters in a new name, and a URL's path loses "." and "..". */
 static enum dr_code check_new_name(const char *path, const char *key, const char *name,
@@ -75,19 +67,12 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
 {
     struct reshard_job *job = r->details;
     const json_t *dedicated = NULL;
-    uint64_t hold_s = HOLD_S;
-    dr_request_read_name(jr, "collection", r->arena, &job->collection);
-    read_optional_name(jr, r, "into", &job->into);
-    read_optional_name(jr, r, "alias", &job->alias);
-    read_optional_name(jr, r, "default_shard_key", &job->default_key);
-    read_optional_name(jr, r, "shard_key_field", &job->field);
+    job->hold_s = HOLD_S;
+    dr_request_read_keys(jr, r, "collection into alias default_shard_key shard_key_field");
     (void)dr_jr_array(jr, "dedicated", false, RESHARD_KEYS_MAX - 1, &dedicated);
     (void)dr_jr_u64(jr, "shard_number", false, 1, SHARDS_MAX, &job->shards);
-    (void)dr_jr_bool(jr, "writes_stopped", false, &job->has_stopped_writes);
-    (void)dr_jr_span(jr, "hold_s", false, DR_SECOND_MS, 0, HOLD_S_MAX, &hold_s);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    dr_request_read_other_keys(jr, r);
+    DR_TRY(jr->rc);
     if (r->irreversible) {
         return dr_fail(err, DR_INPUT, "%s: a copy cannot be irreversible; use \"hold_s\": 0",
                        jr->path);
@@ -98,7 +83,7 @@ enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     choose_pace(json_object_get(jr->object, "tuning"), &r->tuning);
     r->archive_days = 0;
     r->has_hold = true;
-    r->hold_s = (uint32_t)hold_s;
+    r->hold_s = (uint32_t)job->hold_s;
     DR_TRY(check_new_name(jr->path, "into", job->into, err));
     DR_TRY(check_new_name(jr->path, "alias", job->alias, err));
     DR_TRY(check_field(jr->path, job->field, err));

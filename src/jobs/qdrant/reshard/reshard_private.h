@@ -23,6 +23,7 @@ enum {
 /* --- the job (request.c, survey.c, plan.c, options.c) ---------------------------------------- */
 
 struct reshard_job {
+    uint64_t hold_s;
     const char *collection;
     const char *into, *alias, *default_key, *field; /* NULL: not given */
     uint64_t shards;                                /* 0: not given */

@@ -4,24 +4,15 @@
 
 #include <text/jobs/redis/purge/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "match", .holds_names = true},
-    {.name = "except", .holds_names = true},
-    {.name = "all_keys"},
-    {.name = "listed_keys"},
-    {.name = "types"},
-    {.name = "no_ttl"},
-    {.name = "idle"},
-    {.name = "older_than"},
-    {.name = "larger_than"},
-    {.name = "expire"},
+static const struct dr_option keys[] = {
+    {.key = "keys", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_FEWER_ITEMS},
+    {.key = "listed_keys", .shown = 1},
     {0},
 };
 
 #define COMMON                                                                                     \
-    .selecting = selecting, .has_own_database = true, .needs_spec = true,                          \
-    .details_bytes = sizeof(struct dr_redis_purge), .parse = dr_redis_purge_parse,                 \
-    .guard = dr_redis_purge_guard, .survey = dr_redis_purge_survey,                                \
+    .has_own_database = true, .needs_spec = true, .details_bytes = sizeof(struct dr_redis_purge),  \
+    .parse = dr_redis_purge_parse, .guard = dr_redis_purge_guard, .survey = dr_redis_purge_survey, \
     .resolve = dr_redis_purge_resolve, .plan = dr_redis_purge_plan
 
 const struct dr_kind dr_redis_purge_kind = {
@@ -31,6 +22,7 @@ const struct dr_kind dr_redis_purge_kind = {
     .say = {"erase", "erases", "erased", "keys"},
     .policy = {.engines = "redis"},
     .form = &dr_redis_purge_form,
+    .keys = keys,
     COMMON,
 };
 
@@ -40,5 +32,6 @@ const struct dr_kind dr_redis_expire_kind = {
     .summary = "Give Redis keys an expiry, spread over time",
     .say = {"expire", "sets an expiry on", "set to expire", "keys"},
     .policy = {.engines = "redis", .keys = "expire"},
+    .like = &dr_redis_purge_kind,
     COMMON,
 };

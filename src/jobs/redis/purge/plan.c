@@ -124,8 +124,6 @@ static void add_steps(struct dr_plan *p, struct steps *s)
 
 enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"match",       "except", "types",  "no_ttl",     "idle",
-                                            "larger_than", "expire", "spread", "older_than", NULL};
     const struct dr_redis_purge *d = p->request->details;
     const struct dr_collection *c = p->survey->collection;
     json_t *census = json_object_get(p->extra, "census");
@@ -143,7 +141,7 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     s->part.estimated = is_exact       ? dr_json_get_count(census, "keys")
                         : d->is_listed ? d->listed_count
                                        : c->rows_total;
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     dr_redis_purge_add_scope(p);
     dr_redis_warn_of_servers(p, &s->part);
     if (!is_exact || s->part.estimated > 0) {

@@ -4,15 +4,12 @@
 
 #include <text/jobs/redis/stats/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "services", .holds_names = true},
-    {.name = "marked"},
-    {.name = "applications", .holds_names = true},
-    {.name = "metrics", .holds_names = true},
-    {.name = "users", .holds_names = true},
-    {.name = "from"},
-    {.name = "to"},
-    {.name = "zero_values"},
+#include "engine/option.h"
+
+static const struct dr_option keys[] = {
+    {.key = "layout", .traits = DR_KEY_SELECTS},
+    {.key = "deletejobdef", .traits = DR_KEY_PLAIN},
+    {.key = "must_exist", .traits = DR_KEY_PLAIN},
     {0},
 };
 
@@ -25,7 +22,7 @@ const struct dr_kind dr_redis_stats_kind = {
     .say = {"erase", "erases", "erased", "keys"},
     .policy = {.engines = "redis", .keys = "services marked zero_values"},
     .form = &dr_redis_stats_form,
-    .selecting = selecting,
+    .keys = keys,
     .file_key = "log_deleted",
     .has_own_database = true,
     .needs_spec = true,

@@ -251,9 +251,6 @@ static enum dr_code plan_keys(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {"services",  "applications", "metrics", "users",
-                                            "from",      "to",           "layout",  "zero_values",
-                                            "overwrite", "overlapping",  NULL};
     DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     if (p->survey->collection_count != 1 || p->survey->collection[0].chunk_count == 0) {
         return dr_fail(err, DR_CORRUPT, "%s: the survey names no server", p->target);
@@ -274,6 +271,6 @@ enum dr_code dr_redis_stats_plan(struct dr_plan *p, struct dr_err *err)
     }
     p->is_upper_bound = true;
     dr_stats_add_scope(p, seq);
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     return plan_keys(p, c, seq, err);
 }

@@ -19,7 +19,6 @@
 
 enum {
     PARTITION_KEYS_DEFAULT = 10000,
-    PARTITION_KEYS_MAX = 1000000,
     FILE_BYTES_MAX = 4095,
     TARGET_NAMES_MAX = 3,
     DAY_S = 86400,
@@ -126,7 +125,7 @@ static void copy_services(struct dr_request *r, const struct dr_keyseq *seq)
 }
 
 /* The keys that the sequence reads are only noted as known here. */
-static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
+static void note_keys(struct dr_jr *jr, struct dr_request *r)
 {
     static const char *const keys[] = {"services",   "applications",  "metrics", "users",
                                        "layout",     "from",          "to",      "overlapping",
@@ -140,11 +139,8 @@ static void note_keys(struct dr_jr *jr, struct dr_redis_stats *p)
     (void)dr_jr_u64(jr, DR_KEYSEQ_VERSION_KEY, false, DR_KEYSEQ_VERSION, DR_KEYSEQ_VERSION,
                     &version);
     (void)dr_jr_bool(jr, "must_exist", false, &must_exist);
-    (void)dr_jr_bool(jr, "marked", false, &p->marked);
-    (void)dr_jr_bool(jr, "zero_values", false, &p->zero_values);
-    (void)dr_jr_bool(jr, "overwrite", false, &p->overwrite);
-    p->partition_keys = PARTITION_KEYS_DEFAULT;
-    (void)dr_jr_count(jr, "partition_keys", false, 1, PARTITION_KEYS_MAX, &p->partition_keys);
+    dr_redis_stats_of(r)->partition_keys = PARTITION_KEYS_DEFAULT;
+    dr_request_read_keys(jr, r, "marked zero_values overwrite partition_keys");
 }
 
 /* 3scale's ids are numbers, and clients send them as such. False if a text is not UTF-8. */
@@ -205,7 +201,7 @@ static const char *make_stats_target(const struct dr_request *r)
 
 enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    note_keys(jr, r->details);
+    note_keys(jr, r);
     DR_TRY(jr->rc);
     DR_TRY(dr_redis_read_database(jr, r, err));
     DR_TRY(read_strategy(jr, r->details, err));

@@ -5,23 +5,18 @@
 #include <text/jobs/sql/family/schema.yaml.h>
 
 #include "jobs/sql/family_options.h"
-#include "jobs/sql/purge/kind.h"
+#include "jobs/sql/purge/options.h"
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "table", .holds_names = true, .is_in_target = true},
-    {.name = "where"},
-    {.name = "where_timezone"},
-    {.name = "older_than"},
-    {.name = "keep_newest"},
-    {.name = "listed_keys"},
-    {.name = "keys_columns"},
-    {.name = "tenant", .holds_names = true},
-    {.name = "with_children"},
-    {.name = "keep", .holds_names = true},
-    {.name = "relations"},
-    {.name = "skip_referenced"},
-    {.name = "cut_chain", .holds_names = true},
+static const struct dr_option keys[] = {
+    DR_OPTION_SQL_DATABASE,
+    {.key = "table", .shown = 1, .traits = DR_KEY_TARGET},
+    DR_OPTIONS_SQL_SELECTION,
+    DR_KEYS_SQL_LIST,
+    DR_OPTIONS_FAMILY,
+    {.key = "tenant", .shown = 6, .traits = DR_KEY_SELECTS | DR_KEY_NAMES},
+    {.key = "with_children", .shown = 6, .traits = DR_KEY_PLAIN},
+    {.key = "relations", .shown = 8, .traits = DR_KEY_SELECTS},
+    {.key = "cut_chain", .shown = 10, .traits = DR_KEY_PLAIN | DR_KEY_NAMES},
     {0},
 };
 
@@ -34,7 +29,7 @@ const struct dr_kind dr_sql_family_kind = {
                .keys = "with_children skip_referenced cut_chain keep relations tenant",
                .table_key = "table"},
     .runner = &dr_sql_family_runner,
-    .selecting = selecting,
+    .keys = keys,
     .has_own_database = true,
     .details_bytes = sizeof(struct dr_sql_purge),
     .parse = dr_sql_family_parse,

@@ -179,13 +179,10 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
 
 enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {
-        "where",     "where_timezone", "tenant",      "relations",
-        "list_hash", "older_than",     "keep_newest", NULL};
     p->facts = json_incref(json_object_get(p->extra, "layout"));
     json_t *tree = json_object_get(p->facts, "tree");
     p->held = dr_json_get_count(p->extra, "held");
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     add_selection(p);
     add_tables(p, tree);
     add_warnings(p);

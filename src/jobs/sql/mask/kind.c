@@ -6,6 +6,7 @@
 #include <text/jobs/sql/mask/schema.yaml.h>
 
 #include "engine/plan/mask.h"
+#include "jobs/sql/purge/options.h"
 #include "sql/rows/mask.h"
 
 struct sql_mask {
@@ -72,20 +73,6 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     return dr_sql_purge_plan(p, err);
 }
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "table", .holds_names = true, .is_in_target = true},
-    {.name = "key", .holds_names = true, .is_in_target = true},
-    {.name = "where"},
-    {.name = "where_timezone"},
-    {.name = "older_than"},
-    {.name = "keep_newest"},
-    {.name = "listed_keys"},
-    {.name = "keys_columns"},
-    {.name = "mask", .is_in_target = true}, /* the plan says it in words */
-    {0},
-};
-
 extern const struct dr_form dr_sql_mask_form; /* options.c */
 
 const struct dr_kind dr_sql_mask_kind = {
@@ -95,7 +82,7 @@ const struct dr_kind dr_sql_mask_kind = {
     .policy = {.engines = "sqlite mysql postgres", .keys = "mask", .table_key = "table"},
     .schema = schema_yaml,
     .form = &dr_sql_mask_form,
-    .selecting = selecting,
+    .keys = dr_sql_purge_keys,
     .has_own_database = true,
     .needs_spec = true,
     .details_bytes = sizeof(struct sql_mask),

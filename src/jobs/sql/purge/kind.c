@@ -4,26 +4,18 @@
 
 #include <text/jobs/sql/purge/schema.yaml.h>
 
-static const struct dr_kind_key selecting[] = {
-    {.name = "database", .holds_names = true, .is_in_target = true},
-    {.name = "table", .holds_names = true, .is_in_target = true},
-    {.name = "key", .holds_names = true, .is_in_target = true},
-    {.name = "where"},
-    {.name = "where_timezone"},
-    {.name = "older_than"},
-    {.name = "keep_newest"},
-    {.name = "listed_keys"},
-    {.name = "keys_columns"},
-    {.name = "mode"},
-    {.name = "hold_days"},
-    {.name = "drop_partitions"},
-    {.name = "dest", .is_in_target = true}, /* the plan says where the rows go */
-    {.name = "dest_database", .holds_names = true, .is_in_target = true},
-    {.name = "dest_table", .holds_names = true, .is_in_target = true},
+#include "jobs/sql/purge/options.h"
+
+const struct dr_option dr_sql_purge_keys[] = {
+    DR_KEYS_SQL_LIST,
+    {.key = "last_key", .traits = DR_KEY_HASHED},
+    {.key = "hold_until", .traits = DR_KEY_PLAIN},
+    {.key = "mask",
+     .shown = 6,
+     .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
+     .safe_edit = DR_EDIT_FEWER_MEMBERS},
     {0},
 };
-
-extern const struct dr_form dr_sql_purge_form; /* options.c */
 
 const struct dr_kind dr_sql_purge_kind = {
     .name = "sql.purge",
@@ -32,7 +24,7 @@ const struct dr_kind dr_sql_purge_kind = {
     .say = {"erase", "erases", "erased", "rows"},
     .policy = {.engines = "sqlite mysql postgres catalog", .table_key = "table"},
     .form = &dr_sql_purge_form,
-    .selecting = selecting,
+    .keys = dr_sql_purge_keys,
     .has_own_database = true,
     .needs_spec = true,
     .details_bytes = sizeof(struct dr_sql_purge),

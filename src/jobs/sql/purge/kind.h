@@ -24,7 +24,6 @@ struct dr_sql_purge {
     bool has_database; /* the job names one */
     bool drops_partitions;
     enum dr_sql_mode mode;
-    uint32_t hold_days;
     int64_t hold_until; /* ms since 1970; 0: the table is dropped as soon as it is out of use */
     struct dr_dest_survey move; /* dest.url is NULL unless the rows go to a history table */
 };

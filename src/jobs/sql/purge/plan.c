@@ -492,9 +492,6 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    static const char *const selecting[] = {
-        "where",     "where_timezone", "key",         "last_key", "mode", "allow_no_key",
-        "list_hash", "older_than",     "keep_newest", "mask",     NULL};
     struct facts f = {.dialect = "?", .plan = "?"};
     const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
@@ -507,7 +504,7 @@ enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
         p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
     }
     dr_walk_init(p, c, w);
-    dr_plan_select_by(p, selecting);
+    dr_plan_hash_keys(p);
     return wants(p)->mode == DR_SQL_ROWS ? plan_rows(p, c, &f, w, err)
                                          : plan_table(p, c, &f, w, err);
 }

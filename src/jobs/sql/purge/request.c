@@ -181,7 +181,6 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
                        "36h, of at most %d days",
                        jr->path, HOLD_DAYS_MAX);
     }
-    p->hold_days = (uint32_t)(hold_ms / DR_DAY_MS);
     bool has_date = dr_jr_any(jr, "hold_until", false, &until);
     if (has_date && (!json_is_integer(until) || json_integer_value(until) <= 0)) {
         return dr_fail(err, DR_INPUT, "%s.hold_until: expected milliseconds since 1970", jr->path);
@@ -316,7 +315,9 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     DR_TRY(dr_sql_purge_read_partitions(jr, r, err));
     DR_TRY(take_replicas(jr, r, err));
     DR_TRY(normalise(jr, r, err));
-    return read_zone(jr, r, err);
+    DR_TRY(read_zone(jr, r, err));
+    dr_request_read_other_keys(jr, r);
+    return jr->rc;
 }
 
 enum dr_code dr_sql_purge_guard(const struct dr_request *r, struct dr_err *err)
