@@ -143,7 +143,8 @@ struct dr_survey {
     const char **node;
     uint32_t collection_count;
     struct dr_collection *collection;
-    const char *extra; /* JSON text with facts in the adapter's own words, or NULL */
+    const char *extra;         /* JSON text with facts in the adapter's own words, or NULL */
+    struct dr_sql_survey *sql; /* of an SQL purge by expression (sql/walk/survey.h), or NULL */
 };
 void dr_survey_destroy(struct dr_survey *s);
 

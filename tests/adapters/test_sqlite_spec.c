@@ -3,6 +3,7 @@
  * whole tables. */
 #include "adapters/sqlite_store_help.h"
 #include "base/mem.h"
+#include "sql/walk/survey.h"
 #include "support/names.h"
 
 static const char table_sql[] =
@@ -153,22 +154,22 @@ static void the_survey_brings_key_counts_and_plan(void **state)
     assert_int_equal(c->chunk[0].rows, 150);
     assert_true(c->chunk[0].is_rows_known);
     assert_has(v->extra, "\"key\":[\"id\"]");
-    assert_has(v->extra, "\"key_index\":\"PRIMARY KEY\"");
-    assert_has(v->extra, "\"key_is_unique\":true");
+    assert_string_equal(v->sql->key_index, "PRIMARY KEY");
+    assert_true(v->sql->is_unique);
     assert_has(v->extra, "\"last_key\":[500]");
-    assert_has(v->extra, "\"uses_index\":true");
-    assert_has(v->extra, "\"serves\":false");
+    assert_true(v->sql->uses_index);
+    assert_false(v->sql->serves);
     assert_int_equal(dr_collection_selected(v->collection), DR_EXTENT_PART);
-    assert_has(v->extra, "INTEGER PRIMARY KEY");
+    assert_has(v->sql->plan, "INTEGER PRIMARY KEY");
     free_survey(v);
     v = survey_spec(s, "{\"table\":\"t\",\"where\":\"e < 3\",\"key\":[\"e\"]}", DR_OK);
     assert_has(v->extra, "\"key\":[\"e\"]");
-    assert_has(v->extra, "\"key_index\":\"by_e\"");
+    assert_string_equal(v->sql->key_index, "by_e");
     assert_has(v->extra, "\"last_key\":[9]");
-    assert_has(v->extra, "\"serves\":true");
+    assert_true(v->sql->serves);
     free_survey(v);
     v = survey_spec(s, "{\"table\":\"t\",\"where\":\"id < 40\"}", DR_OK);
-    assert_has(v->extra, "\"serves\":true");
+    assert_true(v->sql->serves);
     free_survey(v);
     v = survey_spec(s, "{\"table\":\"t\",\"where\":\"e >= 0\"}", DR_OK);
     assert_int_equal(dr_collection_selected(v->collection), DR_EXTENT_ALL);
@@ -218,8 +219,10 @@ static void children_are_told(void **state)
                    "CREATE TABLE kid(t REFERENCES t ON DELETE CASCADE);"
                    "CREATE TABLE aunt(t REFERENCES t);");
     struct dr_survey *v = survey_spec(s, "{\"table\":\"t\",\"where\":\"id = 1\"}", DR_OK);
-    assert_has(v->extra, "\"cascades\":[{\"rule\":\"cascade\",\"table\":\"kid\"}]");
-    assert_has(v->extra, "\"is_tree\":true,\"levels\":0,\"rows\":0,\"tables\":\"aunt, kid\"}");
+    assert_string_equal(v->sql->cascades, "kid (on delete cascade)");
+    assert_true(v->sql->references.is_tree && v->sql->references.is_counted);
+    assert_int_equal(v->sql->references.levels + v->sql->references.rows, 0);
+    assert_string_equal(v->sql->references.tables, "aunt, kid");
     assert_true(v->collection[0].has_reference);
     free_survey(v);
     ops->close(s);

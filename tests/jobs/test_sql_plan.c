@@ -16,12 +16,6 @@
 #include "support/asserts.h"
 #include "support/names.h"
 
-#define EXTRA                                                                                      \
-    "{\"dialect\":\"mariadb\",\"version\":\"10.11.6\",\"key\":[\"id\"],\"key_index\":\"PRIMARY\"," \
-    "\"key_is_unique\":true,\"last_key\":[1000],\"plan\":\"index range scan on PRIMARY\","         \
-    "\"uses_index\":true,\"estimate\":500,\"rows\":500,\"partitioned\":"                           \
-    "false,\"partitions\":[],\"cascades\":[],\"advice\":null,\"warnings\":[]}"
-
 struct world {
     struct dr_request *request;
     struct dr_survey survey;
@@ -29,8 +23,7 @@ struct world {
     struct dr_chunk chunk;
     struct dr_index index[2];
     const char *node[1];
-    json_t *extra;
-    char *extra_text;
+    struct dr_sql_survey found;
     struct dr_plan *plan;
     struct dr_err err;
 };
@@ -78,7 +71,15 @@ static struct world *make_world(const char *more, uint64_t matched)
                                    .node = w->node,
                                    .collection = &w->collection,
                                    .collection_count = 1};
-    w->extra = json_of(EXTRA);
+    w->found = (struct dr_sql_survey){.dialect = "mariadb",
+                                      .key = "id",
+                                      .first_column = "id",
+                                      .key_index = "PRIMARY",
+                                      .is_unique = true,
+                                      .plan = "index range scan on PRIMARY",
+                                      .uses_index = true,
+                                      .may_cascade = true};
+    w->survey.sql = &w->found;
     return w;
 }
 
@@ -89,21 +90,11 @@ static struct world *make_rows(const char *where, uint64_t matched)
     return make_world(more, matched);
 }
 
-static void set(struct world *w, const char *key, const char *json)
-{
-    json_t *holder = json_of(json);
-    json_object_set(w->extra, key, json_object_get(holder, "v"));
-    json_decref(holder);
-}
-
 static enum dr_code plan(struct world *w)
 {
     dr_plan_destroy(w->plan);
     w->plan = NULL;
     dr_err_clear(&w->err);
-    dr_free(w->extra_text);
-    w->extra_text = dr_json_text(w->extra);
-    w->survey.extra = w->extra_text;
     return dr_plan_make(w->request, &w->survey, 0xffff, &w->plan, &w->err);
 }
 
@@ -126,8 +117,6 @@ static void free_world(struct world *w)
 {
     dr_plan_destroy(w->plan);
     dr_request_destroy(w->request);
-    json_decref(w->extra);
-    dr_free(w->extra_text);
     free(w);
 }
 
@@ -212,9 +201,9 @@ static void an_index_that_serves_the_expression_is_medium(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 3);
-    set(w, "key", "{\"v\":[\"expires\"]}");
-    set(w, "key_index", "{\"v\":\"by_expiry\"}");
-    set(w, "key_is_unique", "{\"v\":false}");
+    w->found.key = w->found.first_column = "expires";
+    w->found.key_index = "by_expiry";
+    w->found.is_unique = false;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
     assert_names(part_of(w)->why, "(expires)*by_expiry");
@@ -224,7 +213,7 @@ static void an_index_that_serves_the_expression_is_medium(void **state)
     assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
     free_world(w);
     w = make_rows("kind = 1", 3);
-    set(w, "serves", "{\"v\":true}");
+    w->found.serves = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_INDEXED);
     free_world(w);
@@ -234,8 +223,8 @@ static void a_statement_without_an_index_is_refused(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 500);
-    set(w, "uses_index", "{\"v\":false}");
-    set(w, "plan", "{\"v\":\"full table scan, then a sort\"}");
+    w->found.uses_index = false;
+    w->found.plan = "full table scan, then a sort";
     refuse(w, DR_REFUSED, "full*scan*sort*ANALYZE");
     assert_has(w->err.msg, "\"key\"");
     w->request->allow_scan = true;
@@ -248,9 +237,9 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 500);
-    set(w, "key", "{\"v\":[]}");
-    set(w, "key_index", "{\"v\":null}");
-    set(w, "uses_index", "{\"v\":false}");
+    w->found.key = w->found.first_column = NULL;
+    w->found.key_index = NULL;
+    w->found.uses_index = false;
     refuse(w, DR_REFUSED, "\"allow_no_key\"");
     dr_sql_purge_of(w->request)->allow_no_key = true;
     refuse(w, DR_REFUSED, "\"allow_scan\": true");
@@ -265,7 +254,7 @@ static void all_rows_need_consent_and_bring_advice(void **state)
 {
     (void)state;
     struct world *w = make_rows("1 = 1", 1000);
-    set(w, "advice", "{\"v\":\"partition p1 can be dropped\"}");
+    w->found.advice = "partition p1 can be dropped";
     refuse(w, DR_REFUSED, "1,000*\"whole_collection\"");
     assert_has(w->err.msg, "\"mode\": \"truncate\"");
     assert_has(w->err.msg, "\"mode\": \"drop\"");
@@ -281,11 +270,11 @@ static void cascades_triggers_views_and_missing_tables_are_refused(void **state)
 {
     (void)state;
     struct world *w = make_rows("expires < 5", 500);
-    set(w, "cascades", "{\"v\":[{\"table\":\"shop.child\",\"rule\":\"cascade\"},\"shop.other\"]}");
+    w->found.cascades = "shop.child (on delete cascade), shop.other";
     w->collection.has_triggers = true;
     refuse(w, DR_REFUSED, "shop.child (on delete cascade), shop.other");
     assert_has(w->err.msg, "--with-children");
-    set(w, "cascades", "{\"v\":[]}");
+    w->found.cascades = NULL;
     refuse(w, DR_REFUSED, "trigger");
     w->collection.has_triggers = false;
     w->collection.is_view = true;
@@ -313,8 +302,7 @@ static void an_empty_table_is_no_reason_to_refuse(void **state)
     (void)state;
     struct world *w = make_rows("expires < 5", 0);
     w->collection.rows_total = 0;
-    set(w, "uses_index", "{\"v\":false}");
-    set(w, "last_key", "{\"v\":[]}");
+    w->found.uses_index = false;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 0);
     /* An estimate of 0 proves nothing. */
@@ -341,7 +329,7 @@ static void truncate_is_one_step_without_undo(void **state)
     w->collection.has_reference = true;
     refuse(w, DR_REFUSED, "\"mode\": \"rows\"*--with-children");
     w->collection.has_reference = false;
-    set(w, "dialect", "{\"v\":\"sqlite\"}");
+    w->found.dialect = "sqlite";
     refuse(w, DR_REFUSED, "SQLite*TRUNCATE*\"mode\": \"drop\"");
     free_world(w);
 }

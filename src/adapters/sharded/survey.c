@@ -5,6 +5,7 @@
 
 #include "adapters/sharded/sharded_private.h"
 #include "sql/table/guard.h"
+#include "sql/walk/survey.h"
 
 struct sum {
     struct dr_survey *model;
@@ -81,7 +82,7 @@ static enum dr_code survey_shard(struct sharded_store *s, uint32_t shard, const 
     DR_TRY(sharded_open(s, shard, 0, NULL, &copy, err));
     DR_TRY(sharded_spec(s, &copy, spec, &spec, err));
     DR_TRY(dr_store_survey_spec(copy.node->store, spec, &one, err));
-    if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->extra == NULL) {
+    if (one->collection_count != 1 || one->collection->chunk_count != 1 || one->sql == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "the shard %s is missing; see drover health", copy.table);
     }
     DR_TRY(dr_json_parse("survey", one->extra, strlen(one->extra), &extra, err));
@@ -95,7 +96,6 @@ static int set_bound(json_t *object, const char *key, json_t *bound)
     return json_is_array(bound) ? json_object_set(object, key, bound) : 0;
 }
 
-/* "model" says where the planner can examine the expression. */
 static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
                                 struct dr_survey *survey, struct dr_err *err)
 {
@@ -105,9 +105,10 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
     (void)json_object_del(moment, "listed_index"); /* an index's name differs between shards */
     int bad = set_bound(sum->extra, "last_key", sum->last_key);
     bad |= json_is_object(moment) ? set_bound(moment, "last_row", sum->last_row) : 0;
-    bad |= json_object_update_new(sum->extra, json_pack("{s:n, s:{s:s, s:s, s:s}}", "advice",
-                                                        "model", "url", copy.node->url, "schema",
-                                                        copy.schema, "table", copy.table));
+    survey->sql->advice = NULL;
+    survey->sql->model.url = dr_arena_strdup(survey->arena, copy.node->url);
+    survey->sql->model.schema = dr_arena_strdup(survey->arena, copy.schema);
+    survey->sql->model.table = dr_arena_strdup(survey->arena, copy.table);
     DR_AUTO(free) char *text = bad != 0 ? NULL : dr_json_text(sum->extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     return survey->extra == NULL ? dr_fail_text(err) : DR_OK;

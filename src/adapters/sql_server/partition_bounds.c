@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "adapters/sql_server/partition_private.h"
+#include "base/array.h"
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqlcover.h"
@@ -31,8 +32,9 @@ static const struct {
 
 struct search {
     struct dr_partition p;
-    json_t *dropped, *kept;
-    const char *why_none;
+    struct dr_arena *arena; /* of `found` */
+    struct dr_sql_whole_partitions *found;
+    bool has_bad_text;
 };
 
 /* A level's column, and how its bounds are read. */
@@ -244,9 +246,18 @@ static const char *find_use(struct dr_partition *p, const struct key *k,
     return is_past ? NULL : "it takes the rows of the present or the future";
 }
 
+static struct dr_sql_whole_partition *add_whole(struct search *s, const char *name)
+{
+    struct dr_sql_whole_partitions *found = s->found;
+    DR_ARRAY_GROW_IN(s->arena, found->at, found->count, found->room);
+    found->at[found->count] =
+        (struct dr_sql_whole_partition){.name = dr_arena_strdup(s->arena, name)};
+    return &found->at[found->count++];
+}
+
 static void keep(struct search *s, const char *name, const char *why)
 {
-    dr_json_push(&s->kept, json_pack("{s:s, s:s}", "name", name, "why", why));
+    add_whole(s, name)->why_kept = dr_arena_strdup(s->arena, why);
 }
 
 /* The rows are looked at too: MariaDB puts NULL and invalid dates into the first partition. */
@@ -269,9 +280,14 @@ static bool take(struct search *s, const struct partition_entry *e, bool must_re
     if (obstacle != NULL) {
         keep(s, e->name, obstacle);
     } else {
-        dr_json_push(&s->dropped,
-                     json_pack("{s:I, s:{s:s, s:b, s:O}}", "rows", (json_int_t)rows, "partition",
-                               "name", e->name, "recheck", must_recheck, "definition", definition));
+        DR_AUTO(json)
+        json_t *step = json_pack("{s:s, s:b, s:O}", "name", e->name, "recheck", must_recheck,
+                                 "definition", definition);
+        DR_AUTO(free) char *text = dr_json_text(step);
+        struct dr_sql_whole_partition *whole = add_whole(s, e->name);
+        s->has_bad_text |= text == NULL;
+        whole->text = dr_arena_strdup(s->arena, dr_or_empty(text));
+        whole->rows = rows;
     }
     return obstacle == NULL;
 }
@@ -286,8 +302,9 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
     p->dialect->list(p, id, &level);
     const struct key k = find_key(p->table, level.key);
     if (depth == 0 && (level.count == 0 || k.column == NULL)) {
-        s->why_none = level.count == 0 ? "the table has no partitions"
-                                       : "drover cannot read the bounds of its partition key";
+        s->found->why_none = level.count == 0
+                                 ? "the table has no partitions"
+                                 : "drover cannot read the bounds of its partition key";
     }
     for (size_t i = 0; p->rc == DR_OK && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
@@ -321,21 +338,23 @@ static const char *find_detached(struct dr_partition *p)
 }
 
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
-                                         json_t **out, struct dr_err *err)
+                                         struct dr_arena *a, struct dr_sql_whole_partitions *out,
+                                         struct dr_err *err)
 {
-    struct search search = {.dropped = json_array(), .kept = json_array()};
+    struct search search = {.arena = a, .found = out};
     partition_init(&search.p, s, w->table->shown, err);
     search.p.walked = w->table;
     search.p.spec = w->spec;
     partition_load_table(&search.p);
     if (w->table->legal.held != NULL || w->table->legal.reader != NULL) {
-        search.why_none = "the table is under a legal hold";
+        out->why_none = "the table is under a legal hold";
     } else if (search.p.rc == DR_OK) {
         search_level(&search, NULL, NULL, 0);
     }
-    *out = json_pack("{s:o, s:o, s:s*, s:s*}", "dropped", search.dropped, "kept", search.kept,
-                     "why_none", search.why_none, "detached", find_detached(&search.p));
-    const enum dr_code rc = *out == NULL && search.p.rc == DR_OK ? dr_fail_text(err) : search.p.rc;
+    const char *detached = find_detached(&search.p);
+    out->detached = detached == NULL ? NULL : dr_arena_strdup(a, detached);
+    const enum dr_code rc =
+        search.has_bad_text && search.p.rc == DR_OK ? dr_fail_text(err) : search.p.rc;
     partition_fini(&search.p);
     return rc;
 }

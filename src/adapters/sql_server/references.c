@@ -78,8 +78,9 @@ static void warn_of_child(const struct sql_store_child *child, struct dr_str *wa
 }
 
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
-                                         struct dr_collection *c, json_t **out,
-                                         struct dr_str *warning, struct dr_err *err)
+                                         struct dr_collection *c, struct dr_arena *a,
+                                         struct dr_sql_references *out, struct dr_str *warning,
+                                         struct dr_err *err)
 {
     struct sql_store_query q;
     DR_AUTO(str) struct dr_str names = {0};
@@ -117,11 +118,9 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:s, s:I, s:b}", "tables", dr_str_text(&names), "rows", (json_int_t)rows,
-                         "is_tree", w->is_tree);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
+    *out = (struct dr_sql_references){.tables = dr_arena_strdup(a, dr_str_text(&names)),
+                                      .rows = rc == DR_OK ? (uint64_t)rows : 0,
+                                      .is_tree = w->is_tree};
     sql_store_query_fini(&q);
     return rc;
 }

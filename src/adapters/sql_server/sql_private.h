@@ -13,6 +13,7 @@
 #include "sql/text/sqlclock.h"
 #include "sql/walk/key_list.h"
 #include "sql/walk/promise.h"
+#include "sql/walk/survey.h"
 #include "store/store.h"
 
 enum {
@@ -313,10 +314,11 @@ enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_st
 void sql_store_plan_references(struct sql_store_walk *w);
 void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_store_walk *w,
                                 bool *is_first);
-/* How many selected rows other tables refer to. The caller owns *out. */
+/* How many selected rows other tables refer to. Texts go into `a`. */
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
-                                         struct dr_collection *c, json_t **out,
-                                         struct dr_str *warning, struct dr_err *err);
+                                         struct dr_collection *c, struct dr_arena *a,
+                                         struct dr_sql_references *out, struct dr_str *warning,
+                                         struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is encoded as sql/rows/rows.h says. A key is the values of its columns as plain SQL reads
@@ -490,10 +492,10 @@ enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_t
 
 /* ---- partition_*.c ---- */
 extern const struct dr_partition_ops sql_store_partition_ops;
-/* {"dropped": [{"rows", "partition"}], "kept": [{"name", "why"}], "why_none", "detached"}. The
- * caller owns *out, also after a failure. */
+/* The partitions that the expression covers whole, in `a`. */
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
-                                         json_t **out, struct dr_err *err);
+                                         struct dr_arena *a, struct dr_sql_whole_partitions *out,
+                                         struct dr_err *err);
 
 /* ---- command.c, identity.c ---- */
 

@@ -80,17 +80,15 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
         t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
     copy_indexes(t, a, out);
     dr_sql_obstacles(t->described, a, &out->obstacles);
-    enum dr_code rc = DR_OK;
-    if (!t->is_view && !t->is_system) {
-        rc = may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
-        const struct dr_store_command drop = {
-            .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
-        out->drop_text = dr_store_command_text(&drop, a);
-        out->schema = dr_arena_strdup(a, t->schema);
-        out->table = dr_arena_strdup(a, t->name);
-        DR_TRY(rc);
+    if (t->is_view || t->is_system) {
+        return DR_OK;
     }
-    return DR_OK;
+    const struct dr_store_command drop = {
+        .action = DR_DO_DROP_TABLE, .schema = t->schema, .table = t->name};
+    out->drop_text = dr_store_command_text(&drop, a);
+    out->schema = dr_arena_strdup(a, t->schema);
+    out->table = dr_arena_strdup(a, t->name);
+    return may_drop ? sql_store_find_drop_refusal(s, t, a, &out->drop_refusal, err) : DR_OK;
 }
 
 /* ---- counting ---- */
@@ -189,9 +187,7 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
-    if (missing != NULL) {
-        c->missing_field = dr_arena_strdup(a, missing);
-    }
+    c->missing_field = missing == NULL ? NULL : dr_arena_strdup(a, missing);
     DR_TRY(filter != NULL && missing == NULL ? fit_filter(s, t, filter, a, c, err) : DR_OK);
     const struct sql_store_walk w = {.table = t, .filter = c->filter};
     enum dr_code rc =
@@ -278,52 +274,43 @@ static enum dr_code list_tables(struct sql_store *s, const char *schema, struct 
 
 /* Without a filter all rows go, whether they have children or not. */
 static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table *t,
-                                     const struct dr_filter *filter, struct dr_collection *c,
-                                     struct dr_str *warning, struct dr_err *err)
+                                     struct dr_arena *a, const struct dr_filter *filter,
+                                     struct dr_collection *c, struct dr_str *warning,
+                                     struct dr_err *err)
 {
     struct sql_store_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
                                .filter = c->filter != NULL ? c->filter : filter};
-    json_t *references = NULL;
+    struct dr_sql_references references = {0};
     sql_store_plan_references(&w);
     enum dr_code rc = sql_store_survey_relatives(s, &w, c, err);
     c->keeps_parents = c->keeps_parents && filter != NULL;
     const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
     if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
-        rc = sql_store_survey_references(s, &w, c, &references, warning, err);
-        c->rows_referenced = dr_json_get_count(references, "rows");
-        json_decref(references);
+        rc = sql_store_survey_references(s, &w, c, a, &references, warning, err);
+        c->rows_referenced = references.rows;
     }
     return soften(rc, warning, err);
 }
 
-static enum dr_code survey_table(struct sql_store *s, const char *name,
-                                 const struct dr_filter *filter, struct dr_survey *survey,
-                                 struct dr_collection *c, struct dr_err *err)
+static enum dr_code examine_table(struct sql_store *s, const char *name,
+                                  const struct dr_filter *filter, struct dr_survey *survey,
+                                  struct dr_collection *c, struct dr_str *warning,
+                                  struct dr_err *err)
 {
     struct sql_store_table *t = NULL;
-    DR_AUTO(str) struct dr_str warning = {0};
     sql_store_table_forget(s, name);
-    enum dr_code rc = sql_store_table_get(s, name, &t, err);
-    if (rc == DR_OK) {
-        rc = sql_store_describe(s, t, true, survey->arena, c, &warning, err);
+    DR_TRY(sql_store_table_get(s, name, &t, err));
+    DR_TRY(sql_store_describe(s, t, true, survey->arena, c, warning, err));
+    if (t->is_view) {
+        return DR_OK;
     }
-    if (rc == DR_OK && !t->is_view && !t->is_system && survey->only == NULL) {
-        rc = sql_store_create_text(s, t, survey->arena, &c->create_text, &warning, err);
+    if (!t->is_system && survey->only == NULL) {
+        DR_TRY(sql_store_create_text(s, t, survey->arena, &c->create_text, warning, err));
     }
-    if (rc == DR_OK && !t->is_view) {
-        rc = count_rows(s, t, survey->arena, filter, c, &warning, err);
-    }
-    if (rc == DR_OK && !t->is_view && c->missing_field == NULL && c->filter_error == NULL) {
-        rc = survey_relatives(s, t, filter, c, &warning, err);
-    }
-    sql_store_add_blind(s, &warning);
-    if (rc == DR_OK && warning.len > 0) {
-        c->warning = dr_arena_strdup(survey->arena, dr_str_text(&warning));
-    }
-    if (rc != DR_OK) {
-        dr_wrap(err, "table %s", name);
-    }
-    return rc;
+    DR_TRY(count_rows(s, t, survey->arena, filter, c, warning, err));
+    return c->missing_field == NULL && c->filter_error == NULL
+               ? survey_relatives(s, t, survey->arena, filter, c, warning, err)
+               : DR_OK;
 }
 
 enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_filter *filter,
@@ -338,20 +325,25 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
     DR_TRY(list_tables(s, database, &l, err));
     DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
     survey->collection = dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < l.count; i++) {
+    for (uint32_t i = 0; i < l.count; i++) {
         if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;
         }
+        DR_AUTO(str) struct dr_str warning = {0};
         struct dr_collection *c = &survey->collection[survey->collection_count];
         *c = (struct dr_collection){0};
-        rc = survey_table(s, l.name[i], filter, survey, c, err);
+        const enum dr_code rc = examine_table(s, l.name[i], filter, survey, c, &warning, err);
+        sql_store_add_blind(s, &warning);
         if (rc == DR_NOT_FOUND) { /* dropped while we looked */
             dr_err_clear(err);
-            rc = DR_OK;
             continue;
         }
+        if (rc != DR_OK) {
+            dr_wrap(err, "table %s", l.name[i]);
+            return rc;
+        }
+        c->warning = warning.len > 0 ? dr_arena_strdup(survey->arena, warning.data) : c->warning;
         survey->collection_count++;
     }
-    return rc;
+    return DR_OK;
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
-#include "base/json.h"
+#include "base/json_build.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
@@ -50,26 +50,21 @@ static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w
 
 /* ---- partitions ---- */
 
-struct partitions {
-    json_t *list;
-};
-
 static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t count,
                                    struct dr_err *err)
 {
-    struct partitions *p = arg;
-    if (count < 3 || json_array_size(p->list) >= PARTITIONS_MAX) {
+    json_t *list = arg;
+    if (count < 3 || json_array_size(list) >= PARTITIONS_MAX) {
         return DR_OK;
     }
     json_t *one = json_pack("{s:o, s:o, s:I}", "name", dr_value_to_json(&v[0]), "table",
                             dr_value_to_json(&v[1]), "rows", (json_int_t)sql_store_int(&v[2]));
-    return dr_json_add(p->list, one, err);
+    return dr_json_add(list, one, err);
 }
 
 static enum dr_code read_partitions(struct sql_store *s, const struct sql_store_table *t,
                                     json_t *list, struct dr_err *err)
 {
-    struct partitions p = {.list = list};
     struct dr_value param[2] = {sql_store_text(t->schema), sql_store_text(t->name)};
     return dr_sqldb_query(
         s->db,
@@ -85,7 +80,7 @@ static enum dr_code read_partitions(struct sql_store *s, const struct sql_store_
               "PARTITION_NAME IS NOT NULL GROUP BY PARTITION_NAME, PARTITION_ORDINAL_POSITION "
               "ORDER "
               "BY PARTITION_ORDINAL_POSITION",
-        param, 2, take_partition, &p, err);
+        param, 2, take_partition, list, err);
 }
 
 /* Does a partition hold rows, and only rows that the condition selects? */
@@ -123,29 +118,26 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
 /* ---- advice ---- */
 
 static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_store_walk *w,
-                                         const json_t *partitions, struct dr_str *advice,
-                                         struct dr_err *err)
+                                         bool may_advise, struct dr_str *advice, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    uint32_t whole = 0;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(partitions); i++) {
+    DR_AUTO(json) json_t *partitions = json_array();
+    DR_TRY(read_partitions(s, w->table, partitions, err));
+    for (size_t i = 0; may_advise && i < json_array_size(partitions); i++) {
         const json_t *one = json_array_get(partitions, i);
         const char *name = dr_json_get_text(one, "name");
         bool is_whole = false;
-        rc = name == NULL ? DR_OK : is_whole_partition(s, w, one, &is_whole, err);
-        if (is_whole && name != NULL) {
+        DR_TRY(name == NULL ? DR_OK : is_whole_partition(s, w, one, &is_whole, err));
+        if (is_whole) {
             dr_str_addf(advice, "%s%s",
-                        whole++ == 0 ? "the condition selects every row of "
-                                       "partition "
-                                     : ", ",
+                        advice->len == 0 ? "the condition selects every row of partition " : ", ",
                         name);
         }
     }
-    if (whole > 0) {
+    if (advice->len > 0) {
         dr_str_add(advice, s->is_pg ? ": --drop-partitions runs DETACH PARTITION and drops them"
                                     : ": --drop-partitions runs DROP PARTITION");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- a table that refers to itself ---- */
@@ -168,13 +160,12 @@ static void add_selected_keys(struct sql_store_query *q, const struct sql_store_
 }
 
 static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk *w,
-                                json_t *references, struct dr_collection *c, struct dr_err *err)
+                                struct dr_survey *survey, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
     struct dr_sql_tree tree = {0};
     struct sql_store_query q;
     bool is_first = true;
-    const char *column = NULL;
     sql_store_query_init_in(&q, s, w);
     add_selected_keys(&q, w, &is_first);
     for (uint32_t i = 0; i < t->child_count; i++) {
@@ -189,7 +180,8 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
         if (!t->child[i].is_self || !t->child[i].is_readable) {
             continue;
         }
-        column = k->child_column[k->columns.count - 1];
+        survey->sql->references.column =
+            dr_arena_strdup(survey->arena, k->child_column[k->columns.count - 1]);
         tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
         is_first = true;
         sql_store_query_clear(&q);
@@ -208,98 +200,67 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
         }
     }
     sql_store_query_fini(&q);
-    return dr_sql_tree_finish(&tree, rc, column, references, c, err);
+    return dr_sql_tree_finish(&tree, rc, &survey->sql->references, survey->collection, err);
 }
 
-/* ---- the JSON ---- */
-
-static json_t *list_names(const struct sql_store_walk *w)
-{
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < w->ref_count; i++) {
-        if (json_array_append_new(list, json_string(w->table->column[w->ref[i]].name)) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
+/* ---- the findings ---- */
 
 static json_t *list_values(const struct end *e)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < e->count; i++) {
-        if (json_array_append_new(list, dr_value_to_json(&e->value[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, dr_value_to_json(&e->value[i]));
     }
     return list;
-}
-
-static json_t *list_cascades(const struct sql_store_table *t)
-{
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < t->child_count; i++) {
-        const struct sql_store_child *child = &t->child[i];
-        if (child->rule == NULL) {
-            continue;
-        }
-        if (json_array_append_new(
-                list, json_pack("{s:s, s:s}", "table", child->name, "rule", child->rule)) != 0) {
-            json_decref(list);
-            return NULL;
-        }
-    }
-    return list;
-}
-
-static json_t *version_text(const struct sql_store *s)
-{
-    uint32_t v = s->info->version;
-    return s->is_pg ? json_sprintf("%" PRIu32 ".%" PRIu32, v / 10000, v % 10000)
-                    : json_sprintf("%" PRIu32 ".%" PRIu32 ".%" PRIu32, v / 10000, v / 100 % 100,
-                                   v % 100);
 }
 
 struct facts {
     struct sql_store_walk walk;
     struct end first, last;
     struct sql_store_explained explained;
-    json_t *partitions;
-    json_t *whole_partitions; /* NULL unless they are to be dropped */
     struct dr_str advice;
     struct dr_str warning;
-    json_t *references; /* NULL if a cascade cannot be ruled out */
-    json_t *moment;     /* NULL without an expression */
-    bool serves;        /* the walked index narrows what the expression selects */
-    bool has_own_last;  /* the job gives the last key */
-    bool is_unique;     /* the walk is ordered by a unique key alone */
+    json_t *moment;    /* NULL without an expression */
+    bool serves;       /* the walked index narrows what the expression selects */
+    bool has_own_last; /* the job gives the last key */
+    bool is_unique;    /* the walk is ordered by a unique key alone */
 };
 
-static json_t *make_extra(const struct sql_store *s, const struct facts *f,
-                          const struct dr_collection *c)
+static enum dr_code report(const struct sql_store *s, const struct facts *f,
+                           struct dr_survey *survey, struct dr_err *err)
 {
     const struct sql_store_table *t = f->walk.table;
-    const struct sql_store_index *x = f->walk.index;
-    json_t *warnings = json_array();
-    if (f->warning.len > 0 &&
-        json_array_append_new(warnings, json_string(dr_str_text(&f->warning))) != 0) {
-        json_decref(warnings);
-        return NULL;
+    struct dr_sql_survey *out = survey->sql;
+    struct dr_arena *a = survey->arena;
+    json_t *key = json_array();
+    for (uint32_t i = 0; i < f->walk.ref_count; i++) {
+        const char *name = t->column[f->walk.ref[i]].name;
+        dr_json_push(&key, json_string(name));
+        dr_sql_survey_list(&out->key, name, a);
+        out->first_column = i == 0 ? out->key : out->first_column;
     }
-    const char *dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
-    return json_pack("{s:s, s:o, s:o, s:s?, s:b, s:o, s:s, s:b, s:I, s:I, s:b, s:O, s:o, s:s?, "
-                     "s:o, s:O?, s:b, s:O?, s:O*}",
-                     "dialect", dialect, "version", version_text(s), "key", list_names(&f->walk),
-                     "key_index", x == NULL ? NULL : x->shown.name, "key_is_unique", f->is_unique,
-                     "last_key", list_values(&f->last), "plan", f->explained.plan, "uses_index",
-                     f->explained.uses_index, "estimate", (json_int_t)f->explained.estimate, "rows",
-                     (json_int_t)c->rows_matched, "partitioned", t->is_partitioned, "partitions",
-                     f->partitions, "cascades", list_cascades(t), "advice",
-                     f->advice.len > 0 ? dr_str_text(&f->advice) : NULL, "warnings", warnings,
-                     "moment", f->moment, "serves", f->serves, "references", f->references,
-                     "whole_partitions", f->whole_partitions);
+    for (const struct sql_store_child *k = t->child; k < t->child + t->child_count; k++) {
+        if (k->rule != NULL) {
+            dr_sql_survey_list(&out->cascades,
+                               dr_arena_printf(a, "%s (on delete %s)", k->name, k->rule), a);
+        }
+    }
+    out->dialect = s->is_pg ? "postgres" : s->info->is_mysql ? "mysql" : "mariadb";
+    out->key_index = f->walk.index == NULL ? NULL : dr_arena_strdup(a, f->walk.index->shown.name);
+    out->plan = dr_arena_strdup(a, f->explained.plan[0] != '\0' ? f->explained.plan : "?");
+    out->advice = f->advice.len > 0 ? dr_arena_strdup(a, f->advice.data) : NULL;
+    out->is_unique = f->is_unique;
+    out->uses_index = f->explained.uses_index;
+    out->serves = f->serves;
+    if (f->warning.len > 0) {
+        survey->collection->warning = dr_arena_strdup(a, f->warning.data);
+    }
+    DR_AUTO(json)
+    json_t *stored = json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", list_values(&f->last),
+                               "moment", f->moment);
+    DR_AUTO(free) char *text = dr_json_text(stored);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(a, text);
+    return text == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- gathering ---- */
@@ -312,11 +273,9 @@ static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_er
     }
     /* A slice lists its keys, so a batch that continues after one of them is read like the first.
      */
-    enum dr_code rc = f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err);
-    if (rc == DR_OK) {
-        rc = read_end(s, &f->walk, true, &f->last, err);
-    }
-    if (rc == DR_OK && f->walk.spec.last.parts > 0) { /* the job gives the last key */
+    DR_TRY(f->walk.spec.is_slice ? DR_OK : read_end(s, &f->walk, false, &f->first, err));
+    DR_TRY(read_end(s, &f->walk, true, &f->last, err));
+    if (f->walk.spec.last.parts > 0) { /* the job gives the last key */
         f->last.count = f->walk.spec.last.parts;
         memcpy(f->last.value, f->walk.spec.last.part, sizeof f->walk.spec.last.part);
     } else if (f->last.count <= DR_KEY_PARTS_MAX) {
@@ -325,7 +284,7 @@ static enum dr_code read_ends(struct sql_store *s, struct facts *f, struct dr_er
     } else {
         f->last.count = 0; /* a bound shorter than the key would leave rows out */
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Explains both forms of the statement: the first batch, and one that continues after a key. */
@@ -339,15 +298,14 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
             .plan = "one query lists the keys", .uses_index = true, .estimate = -1};
         return DR_OK;
     }
-    enum dr_code rc = sql_store_explain(s, &f->walk, NULL, &first, err);
+    DR_TRY(sql_store_explain(s, &f->walk, NULL, &first, err));
     f->explained = first;
-    DR_TRY(rc);
     if (f->first.count > 0 && f->walk.ref_count > 0) {
-        rc = sql_store_explain(s, &f->walk, f->first.value, &f->explained, err);
+        DR_TRY(sql_store_explain(s, &f->walk, f->first.value, &f->explained, err));
         f->explained.estimate = first.estimate;
         f->explained.uses_index = f->explained.uses_index && first.uses_index;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t count,
@@ -362,13 +320,13 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t co
 /* Whether counting the matches has to read the whole table anyway. */
 static bool is_unindexed(const struct sql_store_walk *w)
 {
-    bool is_so = w->spec.where != NULL && !w->table->is_partitioned &&
-                 !dr_sql_has_name(w->spec.where, "select");
-    for (uint32_t i = 0; is_so && i < w->table->index_count; i++) {
+    bool needs_scan = w->spec.where != NULL && !w->table->is_partitioned &&
+                      !dr_sql_has_name(w->spec.where, "select");
+    for (uint32_t i = 0; needs_scan && i < w->table->index_count; i++) {
         const struct dr_index *x = &w->table->index[i].shown;
-        is_so = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
+        needs_scan = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
     }
-    return is_so;
+    return needs_scan;
 }
 
 static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_collection *c,
@@ -402,12 +360,10 @@ static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_co
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
         return DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = sql_store_count_held(s, &f->walk, &c->rows_held, err);
-    }
+    DR_TRY(rc);
     chunk->rows = c->rows_matched;
-    chunk->is_rows_known = rc == DR_OK;
-    return rc;
+    chunk->is_rows_known = true;
+    return sql_store_count_held(s, &f->walk, &c->rows_held, err);
 }
 
 /* Of the indexes that narrow the expression, the one that reads the fewest rows; NULL: none does.
@@ -493,37 +449,27 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     const struct sql_store_index *serving = NULL;
     f->has_own_last = w->spec.last.parts > 0;
     bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
-    enum dr_code rc =
-        w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err);
+    DR_TRY(w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err));
     w->spec.listed_index = NULL; /* of an earlier plan */
-    if (rc == DR_OK) {
-        rc = sql_store_walk_by_spec(w, err);
-    }
-    if (rc == DR_OK && w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
+    DR_TRY(sql_store_walk_by_spec(w, err));
+    if (w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
         f->explained =
             (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
         return count_all(s, f, c, err);
     }
-    if (rc == DR_OK) {
-        rc = read_ends(s, f, err);
-    }
-    if (rc == DR_OK) {
-        rc = explain_both(s, f, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_all(s, f, c, err);
-    }
+    DR_TRY(read_ends(s, f, err));
+    DR_TRY(explain_both(s, f, err));
+    DR_TRY(count_all(s, f, c, err));
     bool is_key_best =
         !is_key_given && f->explained.uses_index && dr_sql_is_many(c->rows_matched, c->rows_total);
-    if (rc == DR_OK && f->moment != NULL && w->index != NULL && !is_key_best) {
-        rc = find_serving(s, w, is_key_given, &serving, err);
+    if (f->moment != NULL && w->index != NULL && !is_key_best) {
+        DR_TRY(find_serving(s, w, is_key_given, &serving, err));
     }
-    if (rc == DR_OK && serving != NULL && serving != w->index) {
-        rc = change_index(s, f, serving, err);
+    if (serving != NULL && serving != w->index) {
+        DR_TRY(change_index(s, f, serving, err));
     }
     f->serves = serving != NULL;
     bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
-    DR_TRY(rc);
     if (f->moment != NULL && !is_key_best && !f->serves && may_list) {
         DR_TRY(try_listing(s, f, err));
     }
@@ -592,82 +538,50 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     survey->collection = c;
     survey->collection_count = 1;
     sql_store_table_forget(s, r.collection);
-    enum dr_code rc = sql_store_walk_plan(s, &r, a, &f->walk, err);
-    if (rc == DR_OK) {
-        rc = recall_vitals(s, &vitals, err);
+    DR_TRY(sql_store_walk_plan(s, &r, a, &f->walk, err));
+    DR_TRY(recall_vitals(s, &vitals, err));
+    DR_TRY(sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err));
+    survey->database = dr_arena_strdup(a, f->walk.table->schema);
+    const enum dr_code rc = survey_walk(s, f, a, c, err);
+    hint_at_quotes(rc, spec.written, err);
+    DR_TRY(rc);
+    DR_TRY(sql_store_survey_relatives(s, &f->walk, c, err));
+    const bool has_where = f->walk.spec.where != NULL;
+    survey->sql->may_cascade = f->walk.may_cascade;
+    if (!f->walk.may_cascade) {
+        DR_TRY(sql_store_survey_references(s, &f->walk, c, a, &survey->sql->references, &f->warning,
+                                           err));
+        DR_TRY(f->walk.is_tree && has_where ? survey_tree(s, &f->walk, survey, err) : DR_OK);
     }
-    if (rc == DR_OK) {
-        rc = sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err);
+    warn_of_brake(s, &vitals, &f->warning);
+    if (f->walk.spec.drops_partitions && has_where) {
+        DR_TRY(sql_store_survey_partitions(s, &f->walk, a, &survey->sql->partitions, err));
+    } else if (f->walk.table->is_partitioned) {
+        DR_TRY(add_partition_advice(s, &f->walk, has_where && c->sight == DR_SEES_ALL, &f->advice,
+                                    err));
     }
-    survey->database = rc == DR_OK ? dr_arena_strdup(a, f->walk.table->schema) : NULL;
-    f->first.arena = a;
-    f->last.arena = a;
-    if (rc == DR_OK) {
-        rc = survey_walk(s, f, a, c, err);
-        hint_at_quotes(rc, spec.written, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_store_survey_relatives(s, &f->walk, c, err);
-    }
-    if (rc == DR_OK && !f->walk.may_cascade) {
-        rc = sql_store_survey_references(s, &f->walk, c, &f->references, &f->warning, err);
-    }
-    if (rc == DR_OK && f->references != NULL && f->walk.is_tree && f->walk.spec.where != NULL) {
-        rc = survey_tree(s, &f->walk, f->references, c, err);
-    }
-    if (rc == DR_OK) {
-        warn_of_brake(s, &vitals, &f->warning);
-    }
-    if (rc == DR_OK && f->walk.spec.drops_partitions && f->walk.spec.where != NULL) {
-        rc = sql_store_survey_partitions(s, &f->walk, &f->whole_partitions, err);
-    } else if (rc == DR_OK && f->walk.table->is_partitioned) {
-        rc = read_partitions(s, f->walk.table, f->partitions, err);
-        if (rc == DR_OK && f->walk.spec.where != NULL && c->sight == DR_SEES_ALL) {
-            rc = add_partition_advice(s, &f->walk, f->partitions, &f->advice, err);
-        }
-    }
-    if (rc == DR_OK && dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0 &&
+    if (dr_collection_selected(c) == DR_EXTENT_ALL && f->advice.len == 0 &&
         c->sight == DR_SEES_ALL) {
         dr_str_add(&f->advice,
                    "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");
     }
     sql_store_add_blind(s, &f->warning);
-    DR_TRY(rc);
-    if (f->warning.len > 0) {
-        c->warning = dr_arena_strdup(a, dr_str_text(&f->warning));
-    }
-    return DR_OK;
-}
-
-static enum dr_code add_extra(const struct sql_store *s, const struct facts *f,
-                              struct dr_survey *survey, struct dr_err *err)
-{
-    DR_AUTO(json) json_t *extra = make_extra(s, f, &survey->collection[0]);
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    return report(s, f, survey, err);
 }
 
 enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                                    struct dr_err *err)
 {
     struct sql_store *s = impl;
-    struct facts f = {.partitions = json_array()};
+    struct facts f = {.first.arena = survey->arena, .last.arena = survey->arena};
     static const char *const main_node = "main";
-    dr_str_init(&f.advice);
-    dr_str_init(&f.warning);
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    enum dr_code rc = gather(s, spec, &f, survey, err);
-    if (rc == DR_OK) {
-        rc = add_extra(s, &f, survey, err);
-    }
+    survey->sql = dr_arena_memdup(survey->arena, &(struct dr_sql_survey){0}, sizeof *survey->sql);
+    const enum dr_code rc = gather(s, spec, &f, survey, err);
     dr_str_fini(&f.advice);
     dr_str_fini(&f.warning);
-    json_decref(f.partitions);
-    json_decref(f.whole_partitions);
     json_decref(f.moment);
-    json_decref(f.references);
     return rc;
 }

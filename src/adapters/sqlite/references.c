@@ -105,19 +105,6 @@ enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_
     return rc;
 }
 
-enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite_walk *w,
-                                      json_t **out, struct dr_err *err)
-{
-    uint64_t rows = 0;
-    DR_TRY(sqlite_count_referenced(n, w, NULL, &rows, err));
-    *out = json_pack("{s:s?, s:I, s:b}", "tables", w->references.tables, "rows", (json_int_t)rows,
-                     "is_tree", w->references.is_tree);
-    if (*out == NULL) {
-        return dr_fail_text(err);
-    }
-    return DR_OK;
-}
-
 enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
                                       const struct dr_value *id, uint64_t count, bool *is_free_out,
                                       struct dr_err *err)

@@ -5,7 +5,7 @@
 
 #include "adapters/sqlite/moment.h"
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/json.h"
+#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
@@ -19,8 +19,7 @@ struct evidence {
     struct sqlite_node *node;
     const struct sqlite_open_table *table;
     struct dr_arena *arena;
-    json_t *job;        /* the request with what the survey has decided so far; owned */
-    json_t *references; /* owned */
+    json_t *job; /* the request with what the survey has decided so far */
     struct dr_purge_spec spec;
     struct sqlite_walk walk;
     char plan[SPEC_PLAN_BYTES];
@@ -103,12 +102,10 @@ static enum dr_code find_last(struct evidence *e, struct dr_err *err)
         return dr_fail(err, DR_UNSUPPORTED, "table %s: a key of more than %d columns",
                        e->table->name, DR_KEY_PARTS_MAX);
     }
-    enum dr_code rc = read_end(e, false, e->first, err);
-    if (rc == DR_OK) {
-        rc = read_end(e, true, at, err);
-    }
+    DR_TRY(read_end(e, false, e->first, err));
+    DR_TRY(read_end(e, true, at, err));
     uint32_t parts = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
-    bool is_bound = rc == DR_OK && e->has_rows && parts <= DR_KEY_PARTS_MAX;
+    bool is_bound = e->has_rows && parts <= DR_KEY_PARTS_MAX;
     for (uint32_t i = 0; is_bound && i < parts; i++) {
         is_bound = at[i].type != DR_V_NULL;
     }
@@ -119,7 +116,7 @@ static enum dr_code find_last(struct evidence *e, struct dr_err *err)
         memcpy(e->last.part, at, parts * sizeof at[0]);
     }
     e->walk.last = e->last;
-    return rc;
+    return DR_OK;
 }
 
 /* The lines of an EXPLAIN QUERY PLAN: the first is how the table itself is read. */
@@ -208,52 +205,41 @@ static enum dr_code explain_where(struct evidence *e, struct dr_err *err)
 
 /* ---- the survey ---- */
 
-static json_t *list_key(const struct evidence *e)
+static enum dr_code report(const struct evidence *e, struct dr_survey *survey, struct dr_err *err)
 {
-    json_t *list = json_array();
-    uint32_t count = e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count;
-    for (uint32_t i = 0; i < count; i++) {
-        int column = e->walk.ref[i].column;
+    const struct dr_sql_table *t = e->table->described;
+    struct dr_sql_survey *out = survey->sql;
+    json_t *key = json_array();
+    for (uint32_t i = 0; i < (e->spec.key_count > 0 ? e->spec.key_count : e->table->id_count);
+         i++) {
+        const int column = e->walk.ref[i].column;
         const char *name = column < 0 ? "rowid" : e->table->column[column].name;
-        if (json_array_append_new(list, json_string(name)) != 0) {
-            json_decref(list);
-            return NULL;
+        dr_json_push(&key, json_string(name));
+        dr_sql_survey_list(&out->key, name, e->arena);
+        out->first_column = i == 0 ? out->key : out->first_column;
+    }
+    /* What a cascade would change if foreign keys were enforced. */
+    for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
+        if (!k->is_self && k->on_delete != DR_SQL_RESTRICT) {
+            dr_sql_survey_list(&out->cascades,
+                               dr_arena_printf(e->arena, "%s (on delete %s)", k->child_table,
+                                               dr_sql_action_name(k->on_delete)),
+                               e->arena);
         }
     }
-    return list;
-}
-
-/* Lists the tables that a cascade would change if foreign keys were enforced. */
-static bool list_children(const struct dr_sql_table *t, json_t *list)
-{
-    bool is_good = list != NULL;
-    for (uint32_t i = 0; is_good && i < t->child_count; i++) {
-        const struct dr_sql_foreign_key *k = &t->child[i];
-        is_good =
-            k->is_self || k->on_delete == DR_SQL_RESTRICT ||
-            json_array_append_new(list, json_pack("{s:s, s:s}", "table", k->child_table, "rule",
-                                                  dr_sql_action_name(k->on_delete))) == 0;
-    }
-    return is_good;
-}
-
-static json_t *make_extra(struct evidence *e, const struct dr_collection *c)
-{
-    const struct sqlite_walk *w = &e->walk;
-    DR_AUTO(json) json_t *cascades = json_array();
-    bool is_good = list_children(e->table->described, cascades);
-    const char *index = w->index != NULL ? w->index_name : "PRIMARY KEY";
-    return !is_good
-               ? NULL
-               : json_pack("{s:s, s:s, s:o, s:s, s:b, s:o, s:s, s:b, s:b, s:I, s:I, s:b, s:[], "
-                           "s:O, s:n, s:[], s:O?, s:O}",
-                           "dialect", "sqlite", "version", sqlite3_libversion(), "key", list_key(e),
-                           "key_index", index, "key_is_unique", w->is_own_tree, "last_key",
-                           dr_bound_to_json(&e->last), "plan", e->plan, "uses_index", !e->has_sort,
-                           "serves", e->serves, "estimate", (json_int_t)c->rows_matched, "rows",
-                           (json_int_t)c->rows_matched, "partitioned", false, "partitions",
-                           "cascades", cascades, "advice", "warnings", "moment",
-                           json_object_get(e->job, "moment"), "references", e->references);
+    out->key_index =
+        e->walk.index != NULL ? dr_arena_strdup(e->arena, e->walk.index_name) : "PRIMARY KEY";
+    out->plan = dr_arena_strdup(e->arena, e->plan[0] != '\0' ? e->plan : "?");
+    out->is_unique = e->walk.is_own_tree;
+    out->uses_index = !e->has_sort;
+    out->serves = e->serves;
+    DR_AUTO(json)
+    json_t *stored =
+        json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", dr_bound_to_json(&e->last), "moment",
+                  json_object_get(e->job, "moment"));
+    DR_AUTO(free) char *text = dr_json_text(stored);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
+    return text == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* Reads e->job as the steps will read it. */
@@ -296,8 +282,7 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
 static enum dr_code find_serving(struct evidence *e, const struct dr_filter *filter, bool is_forced,
                                  const struct dr_index **out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && *out == NULL && i < e->table->index_count; i++) {
+    for (uint32_t i = 0; *out == NULL && i < e->table->index_count; i++) {
         const struct dr_index *x = &e->table->index[i];
         struct evidence unselected = {.node = e->node, .table = e->table};
         char plan[SPEC_PLAN_BYTES];
@@ -307,11 +292,11 @@ static enum dr_code find_serving(struct evidence *e, const struct dr_filter *fil
         }
         bool is_search = dr_starts_with(plan, "SEARCH ");
         if (!is_search) { /* all of an index serves too, if it has a WHERE of its own */
-            rc = explain_selection(&unselected, NULL, x, plan, err);
+            DR_TRY(explain_selection(&unselected, NULL, x, plan, err));
         }
         *out = is_search || plan[0] == '\0' ? x : NULL;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
@@ -320,10 +305,9 @@ enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_op
     struct evidence e = {.node = n, .table = t};
     const struct dr_index *x = NULL;
     DR_TRY(find_serving(&e, c->filter, false, &x, err));
-    if (x == NULL || !x->is_partial) {
-        return DR_OK;
+    if (x != NULL && x->is_partial) {
+        c->serving_index = dr_arena_strdup(a, x->name);
     }
-    c->serving_index = dr_arena_strdup(a, x->name);
     return DR_OK;
 }
 
@@ -358,18 +342,12 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
     if (x == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    if (!x->is_partial && !is_given) {
-        rc = name_key(e, x, err);
-    } else if (json_object_set_new(json_object_get(e->job, "moment"), "listed_index",
-                                   json_string(x->name)) != 0) {
-        rc = dr_fail_text(err);
-    }
-    if (rc == DR_OK) {
-        rc = gather(e, r, err);
-    }
+    DR_TRY(!x->is_partial && !is_given ? name_key(e, x, err)
+                                       : dr_json_set(json_object_get(e->job, "moment"),
+                                                     "listed_index", json_string(x->name), err));
+    DR_TRY(gather(e, r, err));
     e->serves = true;
-    return rc;
+    return DR_OK;
 }
 
 static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, const char *alias)
@@ -386,7 +364,8 @@ static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_s
     return dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err);
 }
 
-static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, struct dr_err *err)
+static enum dr_code survey_tree(struct evidence *e, struct dr_sql_references *out,
+                                struct dr_collection *c, struct dr_err *err)
 {
     const struct sqlite_open_table *t = e->table;
     const char *elsewhere = e->walk.references.none_elsewhere;
@@ -424,7 +403,8 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_collection *c, str
             rc = read_tree(e, &sql, dr_sql_tree_add_link, &tree, err);
         }
     }
-    return dr_sql_tree_finish(&tree, rc, column, e->references, c, err);
+    out->column = column == NULL ? NULL : dr_arena_strdup(e->arena, column);
+    return dr_sql_tree_finish(&tree, rc, out, c, err);
 }
 
 static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr_survey *survey,
@@ -442,14 +422,14 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     if (e->spec.unmasked == NULL) {
         sqlite_plan_references(&e->walk, false, e->arena);
     }
-    DR_TRY(sqlite_survey_references(e->node, &e->walk, &e->references, err));
-    if (e->walk.references.is_tree && e->walk.where != NULL) {
-        DR_TRY(survey_tree(e, c, err));
+    struct dr_sql_references *references = &survey->sql->references;
+    references->tables = dr_arena_strdup(e->arena, dr_or_empty(e->walk.references.tables));
+    references->is_tree = e->walk.references.is_tree;
+    DR_TRY(sqlite_count_referenced(e->node, &e->walk, NULL, &references->rows, err));
+    if (references->is_tree && e->walk.where != NULL) {
+        DR_TRY(survey_tree(e, references, c, err));
     }
-    DR_AUTO(json) json_t *extra = make_extra(e, c);
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
-    survey->extra = text == NULL ? NULL : dr_arena_strdup(e->arena, text);
-    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+    return report(e, survey, err);
 }
 
 enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
@@ -462,22 +442,19 @@ enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *
                        "use the kind \"purge\" with a filter",
                        e.store->path);
     }
-    enum dr_code rc = sqlite_spec_parse(spec, survey->arena, &e.spec, err);
-    if (rc == DR_OK && e.spec.table == NULL) {
-        rc = dr_fail(err, DR_INPUT, "the request names no table");
+    DR_TRY(sqlite_spec_parse(spec, survey->arena, &e.spec, err));
+    if (e.spec.table == NULL) {
+        return dr_fail(err, DR_INPUT, "the request names no table");
     }
-    if (rc == DR_OK) {
-        rc = sqlite_survey_one(e.store, e.spec.table, survey, err);
+    DR_TRY(sqlite_survey_one(e.store, e.spec.table, survey, err));
+    survey->sql =
+        dr_arena_memdup(e.arena, &(struct dr_sql_survey){.dialect = "sqlite"}, sizeof *survey->sql);
+    if (survey->collection[0].is_view) {
+        survey->extra = "{}";
+        return DR_OK;
     }
-    if (rc != DR_OK || survey->collection[0].is_view) {
-        survey->extra = rc == DR_OK ? "{}" : NULL;
-        return rc;
-    }
-    rc = dr_json_parse("request", spec, strlen(spec), &e.job, err);
-    if (rc == DR_OK) {
-        rc = survey_table(&e, spec, survey, err);
-    }
-    json_decref(e.job);
-    json_decref(e.references);
-    return rc;
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(dr_json_parse("request", spec, strlen(spec), &job, err));
+    e.job = job;
+    return survey_table(&e, spec, survey, err);
 }

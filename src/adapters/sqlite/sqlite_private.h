@@ -249,9 +249,6 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
 /* How many of the rows that the expression and the filter select other tables refer to. */
 enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
                                      const struct dr_filter *f, uint64_t *out, struct dr_err *err);
-/* How many selected rows other tables refer to. The caller owns *out. */
-enum dr_code sqlite_survey_references(struct sqlite_node *n, const struct sqlite_walk *w,
-                                      json_t **out, struct dr_err *err);
 /* For each of `count` identities: whether the row exists and nothing refers to it. */
 enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
                                       const struct dr_value *id, uint64_t count, bool *is_free_out,

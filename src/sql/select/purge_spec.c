@@ -141,9 +141,7 @@ static enum dr_code read_selection(const json_t *job, enum dr_dialect dialect, s
     DR_TRY(read_zone(job, "where_timezone", a, &out->named_zone, err));
     DR_TRY(read_zone(moment, "timezone", a, &zone, err));
     const char *index = dr_json_get_text(moment, "listed_index");
-    if (index != NULL) {
-        out->listed_index = dr_arena_strdup(a, index);
-    }
+    out->listed_index = index == NULL ? NULL : dr_arena_strdup(a, index);
     out->must_not_sort = dr_json_get_flag(moment, "must_not_sort");
     out->zone = dr_purge_zone(zone);
     return json_array_size(last_row) == 0 ? DR_OK
@@ -158,17 +156,12 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
         return dr_fail(err, DR_INPUT, "the request is not a JSON object");
     }
     read_table(schema, job, a, out);
-    enum dr_code rc = read_selection(job, dialect, a, out, err);
-    if (rc == DR_OK) {
-        rc = read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err);
-    }
-    if (rc == DR_OK) {
-        dr_purge_spec_narrow(out, a);
-    }
-    if (rc == DR_OK) {
-        rc = read_key(json_object_get(job, "key"), a, out, err);
-    }
-    if (rc == DR_OK && last != NULL && !json_is_null(last) &&
+    DR_TRY(read_selection(job, dialect, a, out, err));
+    DR_TRY(read_where(job, "unmasked", dialect == DR_SQL_POSTGRES, a, &out->unmasked, err));
+    dr_purge_spec_narrow(out, a);
+    DR_TRY(read_key(json_object_get(job, "key"), a, out, err));
+    enum dr_code rc = DR_OK;
+    if (last != NULL && !json_is_null(last) &&
         !(json_is_array(last) && json_array_size(last) == 0)) {
         rc = dr_bound_from_json(last, a, &out->last, err);
         if (rc != DR_OK) {

@@ -93,27 +93,25 @@ static size_t peel(struct dr_sql_tree *t, uint32_t *gone, uint64_t *levels_out)
     return count;
 }
 
-static enum dr_code count_chained(struct dr_sql_tree *t, json_t *references, struct dr_chunk *chunk,
-                                  struct dr_err *err)
+static void count_chained(struct dr_sql_tree *t, struct dr_sql_references *out,
+                          struct dr_chunk *chunk)
 {
-    uint64_t levels = 0;
     DR_AUTO(free) uint32_t *gone = dr_calloc(t->row_count + 1, sizeof *gone);
     if (t->row_count > 0 && t->link_count > 0) {
         qsort(t->row, t->row_count, sizeof *t->row, compare_pairs);
         qsort(t->link, t->link_count, sizeof *t->link, compare_pairs);
     }
-    const size_t chained = t->row_count - peel(t, gone, &levels);
-    chunk->rows = chained > 0 ? t->row_count - chained : chunk->rows;
-    json_t *found =
-        json_pack("{s:I, s:I}", "chained", (json_int_t)chained, "levels", (json_int_t)levels);
-    return json_object_update_new(references, found) == 0 ? DR_OK : dr_fail_text(err);
+    out->is_counted = true;
+    out->chained = t->row_count - peel(t, gone, &out->levels);
+    chunk->rows = out->chained > 0 ? t->row_count - out->chained : chunk->rows;
 }
 
-enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc, const char *column,
-                                json_t *references, struct dr_collection *c, struct dr_err *err)
+enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc,
+                                struct dr_sql_references *references, struct dr_collection *c,
+                                struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = count_chained(tree, references, (struct dr_chunk *)c->chunk, err);
+        count_chained(tree, references, (struct dr_chunk *)c->chunk);
     } else if (rc == DR_STOPPED || rc == DR_BUSY || rc == DR_UNREACHABLE) {
         dr_err_clear(err);
         rc = DR_OK;
@@ -121,7 +119,5 @@ enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc, const
     dr_free(tree->row);
     dr_free(tree->link);
     *tree = (struct dr_sql_tree){0};
-    return rc == DR_OK && json_object_set_new(references, "column", json_string(column)) != 0
-               ? dr_fail_text(err)
-               : rc;
+    return rc;
 }

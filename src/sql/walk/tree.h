@@ -3,8 +3,7 @@
  * level, so a row stays if it is in a cycle or above a row that stays. */
 #pragma once
 
-#include "base/json.h"
-#include "store/store.h"
+#include "sql/walk/survey.h"
 
 /* About 250 MB. A larger tree is not counted. */
 enum { DR_SQL_TREE_ROWS_MAX = 8 * 1000 * 1000 };
@@ -22,9 +21,9 @@ enum dr_code dr_sql_tree_add_row(void *tree, const struct dr_value *key, uint32_
                                  struct dr_err *err);
 enum dr_code dr_sql_tree_add_link(void *tree, const struct dr_value *keys, uint32_t count,
                                   struct dr_err *err);
-/* Empties the tree. If reading it has ended with DR_OK in `rc`, sets "chained" (the rows that stay)
- * and "levels" in `references`, and lowers the count of c's chunk to the rows that can go. Always
- * sets "column". A tree that was too large or took too long is not an error. */
+/* Empties the tree. If reading it has ended with DR_OK in `rc`, counts it in `references`,
+ * and lowers the count of c's chunk to the rows that can go. A tree that was too large or took too
+ * long is not an error. */
 DR_MUST enum dr_code dr_sql_tree_finish(struct dr_sql_tree *tree, enum dr_code rc,
-                                        const char *column, json_t *references,
+                                        struct dr_sql_references *references,
                                         struct dr_collection *c, struct dr_err *err);

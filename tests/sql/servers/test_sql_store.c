@@ -4,6 +4,7 @@
 #include "adapters/sql_server/sql_private.h"
 #include "sql/servers/sql_store_help.h"
 #include "sql/table/guard.h"
+#include "sql/walk/survey.h"
 
 /* ---- filters on typed columns ---- */
 
@@ -204,22 +205,20 @@ static void a_survey_shows_key_plan_and_bound(void **state)
     assert_string_equal(survey->collection[0].name, "shop.w");
     assert_int_equal(survey->collection[0].rows_matched, 500);
     assert_int_equal(survey->collection[0].rows_total, 5000);
-    assert_string_equal(json_string_value(json_object_get(x, "dialect")), s->server.kind);
-    assert_true(json_is_true(json_object_get(x, "uses_index")));
-    assert_true(json_is_true(json_object_get(x, "key_is_unique")));
+    assert_string_equal(survey->sql->dialect, s->server.kind);
+    assert_true(survey->sql->uses_index);
+    assert_true(survey->sql->is_unique);
     assert_int_equal(dr_collection_selected(survey->collection), DR_EXTENT_PART);
     assert_int_equal(json_integer_value(json_array_get(json_object_get(x, "last_key"), 0)), 5000);
     assert_string_equal(json_string_value(json_array_get(json_object_get(x, "key"), 0)), "id");
-    assert_string_equal(json_string_value(json_object_get(x, "key_index")),
-                        s->is_pg ? "w_pkey" : "PRIMARY");
-    assert_int_equal(json_integer_value(json_object_get(x, "rows")), 500);
-    assert_non_null(strcasestr(json_string_value(json_object_get(x, "plan")), "index"));
+    assert_string_equal(survey->sql->key_index, s->is_pg ? "w_pkey" : "PRIMARY");
+    assert_non_null(strcasestr(survey->sql->plan, "index"));
     json_decref(x);
     dr_survey_destroy(survey);
     x = survey_extra(s, "{\"table\": \"w\", \"database\": \"shop\", \"where\": \"n >= 0\"}",
                      &survey);
     assert_int_equal(dr_collection_selected(survey->collection), DR_EXTENT_ALL);
-    assert_non_null(json_string_value(json_object_get(x, "advice")));
+    assert_non_null(survey->sql->advice);
     json_decref(x);
     dr_survey_destroy(survey);
     static const char *const bad[] = {
@@ -237,7 +236,7 @@ static void a_survey_shows_key_plan_and_bound(void **state)
     }
 }
 
-static void partitions_are_listed_and_whole_ones_advised(void **state)
+static void whole_partitions_are_advised(void **state)
 {
     struct side *s = *state;
     struct dr_survey *survey = NULL;
@@ -255,9 +254,7 @@ static void partitions_are_listed_and_whole_ones_advised(void **state)
     }
     json_t *x = survey_extra(
         s, "{\"table\": \"p\", \"database\": \"shop\", \"where\": \"p.d < 12\"}", &survey);
-    assert_true(json_is_true(json_object_get(x, "partitioned")));
-    assert_int_equal(json_array_size(json_object_get(x, "partitions")), 2);
-    const char *advice = json_string_value(json_object_get(x, "advice"));
+    const char *advice = survey->sql->advice;
     assert_non_null(advice);
     assert_non_null(strstr(advice, "p0"));
     assert_null(strstr(advice, "p1"));
@@ -312,7 +309,7 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     dr_survey_destroy(survey);
     json_t *x = survey_extra(s, "{\"table\": \"a\", \"database\": \"shop\", \"where\": \"id = 1\"}",
                              &survey);
-    assert_int_equal(json_array_size(json_object_get(x, "cascades")), 1);
+    assert_string_equal(survey->sql->cascades, "shop.b (on delete cascade)");
     json_decref(x);
     dr_survey_destroy(survey);
     static const char *const refused[] = {"a", "d"};
@@ -639,7 +636,7 @@ int main(void)
         ON_BOTH(filters_mean_the_same_as_on_our_side),
         ON_BOTH(filters_know_dates_decimals_and_booleans),
         ON_BOTH(a_survey_shows_key_plan_and_bound),
-        ON_BOTH(partitions_are_listed_and_whole_ones_advised),
+        ON_BOTH(whole_partitions_are_advised),
         ON_BOTH(cascades_and_triggers_are_told_and_refused),
         ON_BOTH(a_parent_that_gets_a_child_after_it_was_read_stays),
         ON_BOTH(a_take_needs_its_archive_its_budget_and_its_epoch),

@@ -31,9 +31,7 @@ enum dr_code dr_sql_purge_read_list(struct dr_jr *jr, struct dr_request *r, stru
     p->is_listed |= dr_jr_any(jr, "keys", false, &keys);
     bool is_good = !dr_jr_array(jr, "keys_columns", false, DR_KEY_PARTS_MAX, &columns) ||
                    (p->is_listed && json_array_size(columns) > 0);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     for (size_t i = 0; i < json_array_size(columns); i++) {
         is_good = is_good && json_string_length(json_array_get(columns, i)) > 0;
     }
@@ -72,11 +70,6 @@ json_t *dr_sql_purge_first_spec(const struct dr_request *r)
     return spec;
 }
 
-static bool is_file(const char *url)
-{
-    return dr_url_is_file(url);
-}
-
 static enum dr_code guard_fixed(const struct dr_request *r, const struct dr_collection *c,
                                 struct dr_err *err)
 {
@@ -110,10 +103,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
     s->asks_extent = c->selected != DR_EXTENT_COUNTED;
-    enum dr_code rc = dr_sqldb_open_any(r->store_url, &db, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
-    }
+    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
+    const enum dr_code rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     dr_sqldb_close(db);
     DR_TRY(rc);
     if (p->fixed.why == NULL) {
@@ -147,10 +138,10 @@ static enum dr_code make_spec(const struct dr_request *r, json_t *moment, bool n
     }
     dr_json_put(&job, "key", key);
     dr_json_put(&job, "moment", json_incref(moment));
-    enum dr_code rc = dr_spool_read(r->slices, n, &slice, err);
+    DR_TRY(dr_spool_read(r->slices, n, &slice, err));
     dr_json_put(&job, "slice", json_string(slice));
-    *out = job == NULL ? NULL : dr_json_text(job);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    *out = dr_json_text(job);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* A scan leaves out the rows that others refer to. */
@@ -162,70 +153,35 @@ static enum dr_code count_unreferenced(struct dr_store *store, const struct dr_r
     struct dr_cursor cursor = {0};
     DR_AUTO(batch) struct dr_batch *batch = NULL;
     DR_TRY(dr_batch_create(&batch, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !batch->is_end) {
-        rc = dr_store_scan(store, range, &budget, &cursor, batch, err);
+    while (!batch->is_end) {
+        DR_TRY(dr_store_scan(store, range, &budget, &cursor, batch, err));
         cursor = batch->after;
         *count += batch->count;
     }
-    return rc;
+    return DR_OK;
 }
 
-/* The survey has counted only the first slice. A tree cannot be counted slice by slice. */
-static enum dr_code count_referenced(const struct dr_request *r, struct dr_store *store,
-                                     struct dr_collection *c, json_t *extra, bool names_key,
-                                     struct dr_err *err)
+/* Adds up what `count` finds in each slice. */
+static enum dr_code count_slices(const struct dr_request *r, struct dr_store *store, json_t *moment,
+                                 bool names_key, const struct dr_collection *c,
+                                 enum dr_code (*count)(struct dr_store *store,
+                                                       const struct dr_range *range, uint64_t *out,
+                                                       struct dr_err *err),
+                                 uint64_t *sum, struct dr_err *err)
 {
-    json_t *references = json_object_get(extra, "references");
-    uint64_t free_rows = 0;
-    enum dr_code rc = DR_OK;
-    if (json_string_length(json_object_get(references, "tables")) == 0 ||
-        dr_json_get_flag(references, "is_tree") || dr_spool_count(r->slices) < 2) {
-        return DR_OK;
-    }
-    for (uint64_t n = 0; rc == DR_OK && n < dr_spool_count(r->slices); n++) {
+    for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
         DR_AUTO(free) char *spec = NULL;
-        rc = make_spec(r, json_object_get(extra, "moment"), names_key, n, &spec, err);
+        uint64_t found = 0;
+        DR_TRY(make_spec(r, moment, names_key, n, &spec, err));
         const struct dr_range range = {.node = c->chunk[0].node,
                                        .collection = c->name,
                                        .access = DR_BY_SCAN,
                                        .spec = spec,
                                        .epoch = c->epoch};
-        if (rc == DR_OK) {
-            rc = count_unreferenced(store, &range, &free_rows, err);
-        }
+        DR_TRY(count(store, &range, &found, err));
+        *sum += found;
     }
-    const uint64_t rows = c->rows_matched > free_rows ? c->rows_matched - free_rows : 0;
-    c->referenced = DR_EXTENT_COUNTED;
-    return rc != DR_OK ||
-                   json_object_set_new(references, "rows", json_integer((json_int_t)rows)) == 0
-               ? rc
-               : dr_fail_text(err);
-}
-
-/* The fixed keys include held rows, whose hold may be released before the run. */
-static enum dr_code count_held(const struct dr_request *r, struct dr_store *store, json_t *moment,
-                               bool names_key, struct dr_collection *c, struct dr_err *err)
-{
-    const uint64_t count =
-        dr_legal_has_holds(dr_store_legal_holds(store)) ? dr_spool_count(r->slices) : 0;
-    enum dr_code rc = DR_OK;
-    c->rows_held = 0;
-    for (uint64_t n = 0; rc == DR_OK && n < count; n++) {
-        struct dr_range range = {.node = c->chunk[0].node,
-                                 .collection = c->name,
-                                 .access = DR_BY_SCAN,
-                                 .epoch = c->epoch};
-        DR_AUTO(free) char *spec = NULL;
-        uint64_t held = 0;
-        rc = make_spec(r, moment, names_key, n, &spec, err);
-        range.spec = spec;
-        if (rc == DR_OK) {
-            rc = dr_store_count_held(store, &range, &held, err);
-        }
-        c->rows_held += held;
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* Replaces the survey by that of the first slice, which shows how the steps will work. */
@@ -255,40 +211,50 @@ static enum dr_code describe_fixed(const struct dr_request *r, struct dr_store *
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     DR_AUTO(json) json_t *extra = NULL;
     const uint64_t rows = dr_sql_purge_of(r)->fixed.rows;
-    DR_TRY(count_held(r, store, moment, names_key, c, err));
+    struct dr_sql_references *references = &s->sql->references;
+    c->rows_held = 0;
+    /* The fixed keys include held rows, whose hold may be released before the run. */
+    if (dr_legal_has_holds(dr_store_legal_holds(store))) {
+        DR_TRY(
+            count_slices(r, store, moment, names_key, c, dr_store_count_held, &c->rows_held, err));
+    }
     chunk->rows = c->rows_matched = rows > c->rows_held ? rows - c->rows_held : 0;
     chunk->is_rows_known = true;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    s->sql->advice = NULL;
+    s->sql->serves = dr_sql_purge_of(r)->fixed.has_key;
+    /* What the first slice shows need not hold for the others. */
+    const bool is_partly_seen = dr_spool_count(r->slices) > 1;
+    references->is_counted &= !is_partly_seen;
+    for (struct dr_sql_obstacle *o = c->obstacles; is_partly_seen && o != NULL; o = o->next) {
+        o->is_idle = false;
+    }
+    /* A tree cannot be counted slice by slice. */
+    if (is_partly_seen && !s->sql->may_cascade && references->tables[0] != '\0' &&
+        !references->is_tree) {
+        uint64_t free_rows = 0;
+        DR_TRY(count_slices(r, store, moment, names_key, c, count_unreferenced, &free_rows, err));
+        references->rows = c->rows_matched > free_rows ? c->rows_matched - free_rows : 0;
+        c->referenced = DR_EXTENT_COUNTED;
+    }
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     dr_json_put(&extra, "moment", json_incref(moment));
-    dr_json_put(&extra, "advice", json_null());
-    dr_json_put(&extra, "serves", json_boolean(dr_sql_purge_of(r)->fixed.has_key));
-    if (dr_spool_count(r->slices) >
-        1) { /* what the first slice shows need not hold for the others */
-        (void)json_object_del(json_object_get(extra, "references"), "chained");
-        for (struct dr_sql_obstacle *o = c->obstacles; o != NULL; o = o->next) {
-            o->is_idle = false;
-        }
-    }
-    if (rc == DR_OK) {
-        rc = count_referenced(r, store, c, extra, names_key, err);
-    }
-    DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
+    DR_AUTO(free) char *text = dr_json_text(extra);
     s->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return rc == DR_OK && s->extra == NULL ? dr_fail_text(err) : rc;
+    return text == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* The keys of one shard cannot stand for the table, so an expression that needs them is refused. */
-static enum dr_code examine_on_shard(const struct dr_request *r, const json_t *model,
+static enum dr_code examine_on_shard(const struct dr_request *r, const struct dr_sql_survey *found,
                                      json_t *moment, struct dr_err *err)
 {
     struct dr_request shard = *r;
     struct dr_sql_purge details = *dr_sql_purge_of(r);
     struct dr_sql_selection selection = {0};
     struct dr_collection unused = {.name = r->target};
-    shard.store_url = dr_json_get_text(model, "url");
-    shard.database = dr_json_get_text(model, "schema");
+    shard.store_url = found->model.url;
+    shard.database = found->model.schema;
     shard.details = &details;
-    details.table = dr_json_get_text(model, "table");
+    details.table = found->model.table;
     enum dr_code rc = dr_sql_purge_fix(&shard, &selection, moment, &unused, err);
     if (details.fixed.why != NULL) {
         return dr_fail(err, DR_REFUSED,
@@ -307,29 +273,25 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     const char *history = p->move.dest.table;
     const char *dot = history == NULL || !p->move.may_split ? NULL : strrchr(history, '.');
     struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
-    bool names_key = is_file(r->store_url);
+    bool names_key = dr_url_is_file(r->store_url);
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
     json_t *moment = json_object_get(extra, "moment");
     if (json_is_object(moment) && dr_sql_purge_is_sharded(r)) {
-        DR_TRY(examine_on_shard(r, json_object_get(extra, "model"), moment, err));
+        DR_TRY(examine_on_shard(r, (*survey)->sql, moment, err));
     } else if (json_is_object(moment)) {
         DR_TRY(dr_sql_purge_fix(r, &selection, moment, (*survey)->collection, err));
     }
-    enum dr_code rc = DR_OK;
     if (dr_spool_count(r->slices) > 0) {
-        rc = survey_slice(r, store, moment, names_key, survey, err);
+        enum dr_code rc = survey_slice(r, store, moment, names_key, survey, err);
         if (rc == DR_UNSUPPORTED && names_key) { /* the key's index cannot be walked */
             dr_err_clear(err);
             names_key = false;
             rc = survey_slice(r, store, moment, names_key, survey, err);
         }
+        DR_TRY(rc);
     }
-    DR_TRY(rc);
-    if (p->fixed.why != NULL) {
-        DR_TRY(describe_fixed(r, store, moment, names_key, *survey, err));
-    }
-    return DR_OK;
+    return p->fixed.why != NULL ? describe_fixed(r, store, moment, names_key, *survey, err) : DR_OK;
 }
 
 /* ---- the plan ---- */
@@ -343,35 +305,33 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
                               p->fixed.why != NULL && p->key_count > 0
                                   ? "fixed keys are deleted in the order of the table's own key"
                                   : NULL};
-    enum dr_code rc = dr_sql_purge_find_oldest(r, s, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof warnings / sizeof warnings[0]; i++) {
+    DR_TRY(dr_sql_purge_find_oldest(r, s, err));
+    for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++) {
         if (warnings[i] != NULL) {
             dr_request_warn(r, err, "%s", warnings[i]);
         }
     }
-    if (rc == DR_OK && r->mask == NULL && p->where == NULL && r->age == NULL &&
-        p->fixed.rows < p->fixed.listed) {
+    if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.rows < p->fixed.listed) {
         dr_request_warn(r, err, "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
                         p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
     }
-    int bad = 0;
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
     if (p->fixed.why != NULL) {
-        bad |= json_object_set_new(r->json, "slices",
-                                   json_integer((json_int_t)dr_spool_count(r->slices)));
+        DR_TRY(dr_json_set(r->json, "slices", json_integer((json_int_t)dr_spool_count(r->slices)),
+                           err));
     }
     if (p->is_listed) {
-        bad |=
-            json_object_set_new(r->json, "listed_keys", json_integer((json_int_t)p->fixed.listed));
-        bad |= json_object_set_new(r->json, "list_hash",
-                                   json_sprintf("%016" PRIx64, p->fixed.list_hash));
+        DR_TRY(dr_json_set(r->json, "listed_keys", json_integer((json_int_t)p->fixed.listed), err));
+        DR_TRY(dr_json_set(r->json, "list_hash", json_sprintf("%016" PRIx64, p->fixed.list_hash),
+                           err));
     }
-    return rc == DR_OK && bad != 0 ? dr_fail_text(err) : rc;
+    return DR_OK;
 }
 
 void dr_sql_purge_tell_selection(struct dr_plan *plan)
 {
-    const char *owner = is_file(plan->request->store_url) ? "this machine's" : "the server's";
+    const char *owner =
+        dr_url_is_file(plan->request->store_url) ? "this machine's" : "the server's";
     const struct dr_sql_purge *p = plan->request->details;
     const struct dr_sql_fixed *f = &p->fixed;
     const json_t *moment = json_object_get(plan->request->json, "moment");

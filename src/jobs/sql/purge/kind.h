@@ -6,6 +6,7 @@
 #include "sql/age/age.h"
 #include "sql/dest/dest.h"
 #include "sql/select/select.h"
+#include "sql/walk/survey.h"
 
 enum dr_sql_mode { DR_SQL_ROWS, DR_SQL_TRUNCATE, DR_SQL_DROP };
 

@@ -17,21 +17,6 @@
 
 enum { DATE_BYTES = 40, URL_BYTES = 512, TREE_LEVELS_MANY = 100 };
 
-/* The adapter's findings, borrowed from the survey's `extra`. */
-struct facts {
-    const char *dialect;
-    const char *key; /* "a, b" in the arena; NULL: no usable key */
-    const char *first_column;
-    const char *key_index;
-    const char *plan;
-    const char *advice;
-    const json_t *references; /* null if the store cannot check every cascade for children */
-    uint64_t referenced;      /* selected rows that other tables refer to */
-    bool is_unique;
-    bool uses_index;
-    bool serves; /* an index narrows what the expression selects */
-};
-
 static const struct dr_sql_purge *wants(const struct dr_plan *p)
 {
     return p->request->details;
@@ -44,77 +29,20 @@ static const char *expression_of(const struct dr_plan *p)
     return p->request->age == NULL ? wants(p)->where : dr_json_get_text(moment, "where");
 }
 
-/* --- facts ----------------------------------------------------------------------------------- */
-
-static const char *text_of(const json_t *object, const char *key, const char *absent)
-{
-    const char *text = dr_json_get_text(object, key);
-    return text == NULL || text[0] == '\0' ? absent : text;
-}
-
-static enum dr_code list_key(struct dr_plan *p, struct facts *f, struct dr_err *err)
-{
-    const json_t *key = json_object_get(p->extra, "key");
-    for (size_t i = 0; i < json_array_size(key); i++) {
-        const char *column = json_string_value(json_array_get(key, i));
-        if (column == NULL) {
-            return dr_fail(err, DR_CORRUPT, "%s: the survey's key is not a list of columns",
-                           p->target);
-        }
-        f->first_column = i == 0 ? column : f->first_column;
-        f->key = i == 0 ? column : dr_plan_text(p, "%s, %s", f->key, column);
-    }
-    return DR_OK;
-}
-
-static enum dr_code read_facts(struct dr_plan *p, struct facts *f, struct dr_err *err)
-{
-    const char *where = expression_of(p);
-    if (p->survey->extra == NULL) {
-        return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
-    }
-    f->dialect = text_of(p->extra, "dialect", "?");
-    f->key_index = text_of(p->extra, "key_index", NULL);
-    f->plan = text_of(p->extra, "plan", "?");
-    f->advice = text_of(p->extra, "advice", NULL);
-    f->is_unique = dr_json_get_flag(p->extra, "key_is_unique");
-    f->uses_index = dr_json_get_flag(p->extra, "uses_index");
-    f->references = json_object_get(p->extra, "references");
-    f->referenced = dr_json_get_count(f->references, "rows");
-    enum dr_code rc = list_key(p, f, err);
-    f->serves = dr_json_get_flag(p->extra, "serves") ||
-                (f->uses_index && where != NULL && f->first_column != NULL &&
-                 dr_sql_has_name(where, f->first_column));
-    return rc;
-}
-
 /* --- refusals -------------------------------------------------------------------------------- */
 
-/* "app.sessions (cascade), app.keys": texts, or objects with "table" and "rule". */
 static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
 {
-    const json_t *list = json_object_get(p->extra, "cascades");
-    DR_AUTO(str) struct dr_str names = {0};
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *one = json_array_get(list, i);
-        const char *table =
-            json_is_string(one) ? json_string_value(one) : text_of(one, "table", "?");
-        const char *rule = text_of(one, "rule", NULL);
-        dr_str_addf(&names, "%s%s", i == 0 ? "" : ", ", table);
-        if (rule != NULL) {
-            dr_str_addf(&names, " (on delete %s)", rule);
-        }
-    }
-    if (names.len > 0) {
+    if (p->survey->sql->cascades != NULL) {
         return dr_fail(
             err, DR_REFUSED,
             "%s: deleting its rows would change rows of %s, which would not be archived; %s",
-            p->target, dr_str_text(&names), remedy);
+            p->target, p->survey->sql->cascades, remedy);
     }
     return DR_OK;
 }
 
-static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct dr_err *err)
+static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (f->key == NULL && !wants(p)->allow_no_key) {
         return dr_fail(err, DR_REFUSED,
@@ -127,7 +55,7 @@ static enum dr_code guard_key(struct dr_plan *p, const struct facts *f, struct d
 }
 
 static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
-                              const struct facts *f, struct dr_err *err)
+                              const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (c->selected != DR_EXTENT_COUNTED) {
         return dr_plan_guard_filter(p, c, "row", err);
@@ -157,7 +85,7 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
 }
 
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
-                               const struct facts *f, struct dr_err *err)
+                               const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (p->request->allow_scan || f->uses_index || f->serves || f->key == NULL ||
         c->rows_total == 0) {
@@ -175,7 +103,7 @@ static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
 /* An index whose first column the expression names, other than the one that the job chose. Without
  * a choice the survey has tried them all. */
 static const struct dr_index *find_better(const struct dr_plan *p, const struct dr_collection *c,
-                                          const struct facts *f)
+                                          const struct dr_sql_survey *f)
 {
     for (uint32_t i = 0; i < c->index_count; i++) {
         const struct dr_index *x = &c->index[i];
@@ -189,7 +117,7 @@ static const struct dr_index *find_better(const struct dr_plan *p, const struct 
 }
 
 static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c,
-                                 const struct facts *f, struct dr_err *err)
+                                 const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (p->request->allow_scan || c->rows_total == 0) {
         return DR_OK;
@@ -212,7 +140,8 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
 }
 
 static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collection *c,
-                                    const struct facts *f, struct dr_walk *w, struct dr_err *err)
+                                    const struct dr_sql_survey *f, struct dr_walk *w,
+                                    struct dr_err *err)
 {
     bool is_many = dr_sql_is_many(c->rows_matched, c->rows_total);
     const char *walk = f->key == NULL ? "without a key, row by row"
@@ -236,9 +165,9 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
 
 /* What is wrong with the table itself is refused even on a night when nothing is due. */
 static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c,
-                                const struct facts *f, struct dr_err *err)
+                                const struct dr_sql_survey *f, struct dr_err *err)
 {
-    if (!json_is_object(f->references)) {
+    if (f->may_cascade) {
         DR_TRY(
             guard_cascades(p,
                            "use --with-children, which deletes the children first. Purging only "
@@ -251,7 +180,7 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
                            "no selected row without children was found in time; raise "
                            "read_timeout in the URL, or use --with-children or --skip-referenced",
                            err));
-    } else if (dr_plan_may_keep_all(c, f->referenced)) {
+    } else if (dr_plan_may_keep_all(c, f->references.rows)) {
         DR_TRY(guard_cascades(
             p, "use --with-children or --skip-referenced, or purge the children first", err));
     }
@@ -260,17 +189,16 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
     return guard_key(p, f, err);
 }
 
-static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+static void tell_tree(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_plan_part *part)
 {
-    const json_t *counted = json_object_get(f->references, "chained");
-    const uint64_t chained = (uint64_t)json_integer_value(counted);
-    const uint64_t levels = dr_json_get_count(f->references, "levels");
+    const uint64_t chained = f->references.chained;
+    const uint64_t levels = f->references.levels;
     const char *remedy =
         dr_plan_text(p, "--cut-chain %s sets the references to purged rows to NULL instead",
-                     text_of(f->references, "column", "COLUMN"));
+                     f->references.column != NULL ? f->references.column : "COLUMN");
     dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
     /* Of fixed keys, the survey has seen only the first slice. */
-    if (counted == NULL || dr_json_get_integer(p->request->json, "slices") > 1) {
+    if (!f->references.is_counted || dr_json_get_integer(p->request->json, "slices") > 1) {
         dr_plan_warn(p, part,
                      dr_plan_text(p,
                                   "rows in a cycle or above a row that stays will stay, and "
@@ -290,17 +218,19 @@ static void tell_tree(struct dr_plan *p, const struct facts *f, struct dr_plan_p
     }
 }
 
-static void tell_references(struct dr_plan *p, const struct facts *f, struct dr_plan_part *part)
+static void tell_references(struct dr_plan *p, const struct dr_sql_survey *f,
+                            struct dr_plan_part *part)
 {
-    if (f->referenced > 0) {
-        dr_plan_warn(p, part,
-                     dr_plan_text(p,
-                                  "%s of the selected rows will stay, because rows of %s refer to "
-                                  "them; --with-children deletes those too",
-                                  dr_plan_count_text(p, f->referenced),
-                                  text_of(f->references, "tables", "other tables")));
+    if (f->references.rows > 0) {
+        dr_plan_warn(
+            p, part,
+            dr_plan_text(p,
+                         "%s of the selected rows will stay, because rows of %s refer to "
+                         "them; --with-children deletes those too",
+                         dr_plan_count_text(p, f->references.rows),
+                         f->references.tables[0] != '\0' ? f->references.tables : "other tables"));
     }
-    if (dr_json_get_flag(f->references, "is_tree")) {
+    if (f->references.is_tree) {
         tell_tree(p, f, part);
     }
 }
@@ -325,7 +255,7 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
 }
 
 static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
-                              const struct facts *f, struct dr_walk *w, struct dr_err *err)
+                              const struct dr_sql_survey *f, struct dr_walk *w, struct dr_err *err)
 {
     DR_TRY(guard_table(p, c, f, err));
     dr_sql_purge_tell_selection(p);
@@ -338,18 +268,15 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
         return DR_OK;
     }
-    enum dr_code rc = guard_all(p, c, f, err);
+    DR_TRY(guard_all(p, c, f, err));
     if (is_all_dropped) {
         w->part.strategy = DR_BY_CHUNK_RANGE;
         w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
+    } else {
+        DR_TRY(guard_plan(p, c, f, err));
+        DR_TRY(choose_strategy(p, c, f, w, err));
     }
-    if (rc == DR_OK && !is_all_dropped) {
-        rc = guard_plan(p, c, f, err);
-    }
-    if (rc == DR_OK && !is_all_dropped) {
-        rc = choose_strategy(p, c, f, w, err);
-    }
-    if (rc == DR_OK && f->key == NULL) {
+    if (f->key == NULL) {
         dr_plan_warn(p, &w->part,
                      p->request->mask != NULL
                          ? "without a key: rows are masked one at a time, and a rollback finds "
@@ -358,7 +285,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
                                  : "without a key: rows are deleted one at a time, and each "
                                    "deletion may read the whole table");
     }
-    if (rc == DR_OK && f->advice != NULL && p->request->mask == NULL) {
+    if (f->advice != NULL && p->request->mask == NULL) {
         dr_plan_warn(p, &w->part, f->advice);
     }
     w->range.is_spec_of_request = true;
@@ -370,7 +297,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         /* Neither a dropped partition nor a mask leaves free space. */
         p->table[0].rows = p->request->mask != NULL ? 0 : w->chunk->rows;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- whole tables ---------------------------------------------------------------------------- */
@@ -415,7 +342,7 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
 }
 
 static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c,
-                                const struct facts *f, struct dr_err *err)
+                                const struct dr_sql_survey *f, struct dr_err *err)
 {
     bool is_drop = wants(p)->mode == DR_SQL_DROP;
     struct dr_collection seen = *c;
@@ -465,7 +392,7 @@ static enum dr_code guard_whole(struct dr_plan *p, const struct dr_collection *c
 }
 
 static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
-                               const struct facts *f, struct dr_walk *w, struct dr_err *err)
+                               const struct dr_sql_survey *f, struct dr_walk *w, struct dr_err *err)
 {
     const struct dr_sql_purge *want = wants(p);
     const struct dr_store_command truncate = {
@@ -492,14 +419,18 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
 
 enum dr_code dr_sql_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
-    struct facts f = {.dialect = "?", .plan = "?"};
     const struct dr_collection *c = dr_plan_find(p, wants(p)->table);
     if (c == NULL || (c->chunk_count != 1 && !c->is_view)) {
         return dr_fail(err, DR_NOT_FOUND,
                        "%s: there is no such table; check \"database\" and \"table\"", p->target);
     }
     struct dr_walk *w = dr_plan_alloc(p, sizeof *w);
-    DR_TRY(read_facts(p, &f, err));
+    if (p->survey->sql == NULL) {
+        return dr_fail(err, DR_INTERNAL, "%s: the survey has no query plan", p->target);
+    }
+    struct dr_sql_survey f = *p->survey->sql;
+    f.serves |= f.uses_index && expression_of(p) != NULL && f.first_column != NULL &&
+                dr_sql_has_name(expression_of(p), f.first_column);
     if (c->shard_of != NULL && wants(p)->mode == DR_SQL_ROWS) { /* for engine/undo/shard.h */
         p->facts = json_pack("{s:s}", "sharded_table", c->shard_of);
     }
