@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "base/words.h"
 #include "care/access/access.h"
 #include "engine/key.h"
 #include "engine/schema/schema.h"
@@ -48,6 +49,20 @@ static void the_rows_of_one_name_agree(void **state)
     }
 }
 
+static void an_option_that_takes_a_path_is_marked_so(void **state)
+{
+    (void)state;
+    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+        const struct dr_option *o;
+        for (size_t k = 0; (o = dr_kind_key_at(dr_kinds_at(i), k)) != NULL; k++) {
+            if (o->value != NULL && dr_is_listed(o->value, "FILE DIR") &&
+                (o->traits & (DR_KEY_FILE | DR_KEY_LOG)) == 0) {
+                fail_msg("--%s takes a path", o->name);
+            }
+        }
+    }
+}
+
 static void an_undecided_key_is_on_the_safe_side(void **state)
 {
     (void)state;
@@ -65,6 +80,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_key_of_the_schema_is_marked),
         cmocka_unit_test(the_rows_of_one_name_agree),
+        cmocka_unit_test(an_option_that_takes_a_path_is_marked_so),
         cmocka_unit_test(an_undecided_key_is_on_the_safe_side),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

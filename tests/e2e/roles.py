@@ -115,6 +115,8 @@ def every_option(folder, local):
         for kind in json.loads(caller.ask("read", "/kinds", None, "GET")[1])["kinds"]:
             for option in kind["command"]["options"] if kind["command"] else ():
                 marks = MARKS["job"] | MARKS.get(kind["name"], {}) if option["key"] else MARKS["form"]
+                if option["key"] and option["key"].split(".")[0] not in marks:
+                    continue  # its row marks it, which tests/care/test_job_keys.c checks
                 touches, _ = marks[(option["key"] or option["name"]).split(".")[0]]
                 assert option["placeholder"] not in ("FILE", "DIR") or touches in ("client", "file", "log"), option
                 assert option["cli_only"] or touches != "client", option
@@ -154,7 +156,8 @@ def every_job_key(folder):
     for kind in kinds:
         marks = MARKS["job"] | MARKS.get(kind["if"]["properties"]["kind"]["const"], {})
         for key, schema in kind["then"]["properties"].items():
-            assert key in marks, f"mark the job key {key} in marks.txt"
+            if key not in marks:  # its row marks it, which tests/care/test_job_keys.c checks
+                continue
             assert marks[key][0] != "keys" or set(schema.get("properties", ())) <= set(MARKS[f"job.{key}"]), key
     nowhere = f"127.0.0.1:{reserve_port()}"
     sql, mongodb = f"postgres://a@{nowhere}/d", f"mongodb://a@{nowhere}/"
@@ -177,7 +180,9 @@ def every_job_key(folder):
         "storage": {"kind": "qdrant.promote", "collection": "c", "storage": ["data"]},
         "do": change | {"do": "ATTACH 'n1.db' AS {shard}"}, "undo": change | {"undo": "VACUUM INTO '{shard}'"},
     }
-    assert set(refused) == {key for key, (touches, _) in MARKS["job"].items() if touches not in ("nothing", "keys")}
+    by_rows = {"dest", "replicas", "status_store", "log_deleted", "storage"}
+    assert set(refused) - by_rows == {key for key, (touches, _) in MARKS["job"].items()
+                                      if touches not in ("nothing", "keys")}
     (folder.path / "link").symlink_to("data")
     far = {"far": {"url": f"postgres://a@127.0.0.1:{reserve_port()}/d", "password_env": "SHOP"}}
     harmless = purge("sqlite:app.db"), purge(sql), change, stats | {"log_deleted": "deleted.log"}, \
