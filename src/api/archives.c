@@ -136,10 +136,8 @@ static enum dr_code read_tables(struct dr_call *c, const struct dr_look *look, s
 {
     struct dr_rows *rows = NULL;
     json_t *tables = NULL;
-    enum dr_code rc = dr_api_open_archive(c, &rows, err);
-    if (rc == DR_OK) {
-        rc = dr_look_tables(rows, &tables, err);
-    }
+    DR_TRY(dr_api_open_archive(c, &rows, err));
+    enum dr_code rc = dr_look_tables(rows, &tables, err);
     if (rc == DR_OK) {
         c->reply = json_pack("{s:I, s:o, s:o}", "operation", (json_int_t)c->op_id, "tables", tables,
                              "gaps", dr_look_gaps(rows));
@@ -154,27 +152,29 @@ enum dr_code dr_api_archive(struct dr_call *c, struct dr_err *err)
     return read_in_turn(c, read_tables, NULL, err);
 }
 
-static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+static enum dr_code page_and_audit(struct dr_call *c, struct dr_rows *rows,
+                                   const struct dr_look *look, struct dr_err *err)
 {
     char action[ACTION_BYTES];
+    DR_TRY(dr_look_rows(rows, look, &c->reply, err));
+    dr_json_put(&c->reply, "gaps", dr_look_gaps(rows));
+    if (c->reply == NULL) {
+        return dr_fail_text(err);
+    }
+    struct dr_look done = *look;
+    if (done.table == NULL && dr_rows_table_count(rows) == 1) {
+        done.table = dr_rows_table_at(rows, 0)->shown;
+    }
+    (void)snprintf(action, sizeof action, "read archived rows (%zu)",
+                   dr_json_get_length(c->reply, "rows"));
+    return dr_api_audit_rows(c, c->op_id, action, &done, err);
+}
+
+static enum dr_code read_rows(struct dr_call *c, const struct dr_look *look, struct dr_err *err)
+{
     struct dr_rows *rows = NULL;
-    enum dr_code rc = dr_api_open_archive(c, &rows, err);
-    if (rc == DR_OK) {
-        rc = dr_look_rows(rows, look, &c->reply, err);
-    }
-    if (rc == DR_OK) {
-        dr_json_put(&c->reply, "gaps", dr_look_gaps(rows));
-        rc = c->reply == NULL ? dr_fail_text(err) : DR_OK;
-    }
-    if (rc == DR_OK) {
-        struct dr_look done = *look;
-        if (done.table == NULL && dr_rows_table_count(rows) == 1) {
-            done.table = dr_rows_table_at(rows, 0)->shown;
-        }
-        (void)snprintf(action, sizeof action, "read archived rows (%zu)",
-                       dr_json_get_length(c->reply, "rows"));
-        rc = dr_api_audit_rows(c, c->op_id, action, &done, err);
-    }
+    DR_TRY(dr_api_open_archive(c, &rows, err));
+    const enum dr_code rc = page_and_audit(c, rows, look, err);
     dr_rows_close(rows);
     return rc;
 }
@@ -207,6 +207,7 @@ static enum dr_code search(struct dr_call *c, const struct dr_look *look, struct
 static enum dr_code answer_rows(struct dr_call *c, read_fn *run, bool has_pages, struct dr_err *err)
 {
     struct dr_jr r;
+    DR_AUTO(api_selection)
     struct dr_api_selection s = {.look = {.limit = ROWS_DEFAULT, .ask_stop = &c->api->is_stopping}};
     dr_jr_init(&r, c->json, "body", err);
     (void)dr_jr_u64(&r, "limit", false, 1, DR_LOOK_ROWS_MAX, &s.look.limit);
@@ -214,12 +215,8 @@ static enum dr_code answer_rows(struct dr_call *c, read_fn *run, bool has_pages,
     if (has_pages) {
         (void)dr_jr_string(&r, "after", false, &s.look.after);
     }
-    enum dr_code rc = dr_api_selection_read(&r, &s, err);
-    if (rc == DR_OK) {
-        rc = read_in_turn(c, run, &s.look, err);
-    }
-    dr_api_selection_fini(&s);
-    return rc;
+    DR_TRY(dr_api_selection_read(&r, &s, err));
+    return read_in_turn(c, run, &s.look, err);
 }
 
 enum dr_code dr_api_archive_rows(struct dr_call *c, struct dr_err *err)

@@ -26,10 +26,8 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
     if (call.serve->run_command == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "this daemon runs no commands");
     }
-    enum dr_code rc = dr_api_read_key(c, &call.idempotency_key, err);
-    if (rc == DR_OK) {
-        rc = call.serve->run_command(&call, &output, err);
-    }
+    DR_TRY(dr_api_read_key(c, &call.idempotency_key, err));
+    const enum dr_code rc = call.serve->run_command(&call, &output, err);
     if (c->has_turn) {
         dr_api_end_plan(c->api);
     }

@@ -160,24 +160,21 @@ static enum dr_code begin(struct dr_call *c, struct download *d, struct dr_look 
                           struct dr_export_options options, struct dr_err *err)
 {
     char action[ACTION_BYTES];
-    struct dr_rows_query query = {0};
+    DR_AUTO(look_query) struct dr_rows_query query = {0};
     options.warn = note_warning;
     options.warn_arg = d;
-    enum dr_code rc = dr_api_open_archive(c, &d->rows, err);
-    if (rc == DR_OK) {
-        rc = dr_look_query(d->rows, &look, &query, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_export_open(d->rows, &query, &options, &d->export, err);
-    }
-    dr_look_query_fini(&query);
-    DR_TRY(rc);
+    DR_TRY(dr_api_open_archive(c, &d->rows, err));
+    DR_TRY(dr_look_query(d->rows, &look, &query, err));
+    DR_TRY(dr_export_open(d->rows, &query, &options, &d->export, err));
     DR_TRY(make_head(d, err));
     if (look.table == NULL && dr_rows_table_count(d->rows) == 1) {
         look.table = dr_rows_table_at(d->rows, 0)->shown;
     }
     (void)snprintf(action, sizeof action, "exported archived rows as %s", options.format);
-    return dr_api_audit_rows(c, c->op_id, action, &look, err);
+    DR_TRY(dr_api_audit_rows(c, c->op_id, action, &look, err));
+    c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_download, d,
+                                                  destroy_download);
+    return c->stream == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
 static void add_disposition(struct MHD_Response *response, const char *name)
@@ -211,19 +208,13 @@ static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
                            .allows_damage = asked->allows_damage,
                            .is_framed = asked->is_framed,
                            .warning_list = json_array()};
-    dr_str_init(&d->head);
-    dr_str_init(&d->warnings);
     enum dr_code rc = atomic_fetch_add(&c->api->exports, 1) < DR_API_EXPORTS_MAX
                           ? begin(c, d, *look, *options, err)
                           : dr_fail(err, DR_BUSY, "%d exports are already running; try again later",
                                     DR_API_EXPORTS_MAX);
-    if (rc == DR_OK) {
-        c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_download,
-                                                      d, destroy_download);
-    }
-    if (c->stream == NULL) {
+    if (rc != DR_OK) {
         destroy_download(d);
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+        return rc;
     }
     c->content_type = d->is_framed ? "application/octet-stream" : dr_export_media_type(d->export);
     c->policy = "default-src 'none'; sandbox";
@@ -239,7 +230,7 @@ static enum dr_code answer(struct dr_call *c, const struct dr_look *look,
 enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
 {
     struct dr_jr r;
-    struct dr_api_selection s = {0};
+    DR_AUTO(api_selection) struct dr_api_selection s = {0};
     struct dr_export_options options = {.format = "jsonl"};
     struct download asked = {0};
     if (c->is_http_1_0) {
@@ -252,10 +243,6 @@ enum dr_code dr_api_archive_export(struct dr_call *c, struct dr_err *err)
     (void)dr_jr_bool(&r, "exact", false, &options.is_exact);
     (void)dr_jr_bool(&r, "allow_damage", false, &asked.allows_damage);
     (void)dr_jr_bool(&r, "framed", false, &asked.is_framed);
-    enum dr_code rc = dr_api_selection_read(&r, &s, err);
-    if (rc == DR_OK) {
-        rc = answer(c, &s.look, &options, &asked, err);
-    }
-    dr_api_selection_fini(&s);
-    return rc;
+    DR_TRY(dr_api_selection_read(&r, &s, err));
+    return answer(c, &s.look, &options, &asked, err);
 }

@@ -15,9 +15,9 @@ static enum dr_code read_erasure(struct dr_call *c, int64_t op_id, json_t **out,
 {
     struct dr_erasure erasure;
     c->place = DR_AT_DATA;
-    const enum dr_code rc = dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err);
-    *out = rc == DR_OK ? dr_erasure_json(c->api->serve->queue, &erasure) : NULL;
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    DR_TRY(dr_queue_erasure(c->api->serve->queue, op_id, &erasure, err));
+    *out = dr_erasure_json(c->api->serve->queue, &erasure);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_api_erasure(struct dr_call *c, struct dr_err *err)
@@ -33,9 +33,7 @@ static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct d
     (void)dr_jr_any(&body, "people", true, &people);
     (void)dr_jr_any(&body, "received", false, &ignored);
     (void)dr_jr_any(&body, "note", false, &ignored);
-    if (dr_jr_finish(&body) != DR_OK) {
-        return body.rc;
-    }
+    DR_TRY(dr_jr_finish(&body));
     if (!json_is_object(people) && !json_is_array(people)) {
         return dr_fail(
             err, DR_INPUT,
@@ -48,20 +46,16 @@ static enum dr_code read_job(const struct dr_call *c, json_t **job_out, struct d
 
 enum dr_code dr_api_erasure_submit(struct dr_call *c, struct dr_err *err)
 {
-    json_t *job = NULL;
-    enum dr_code rc = read_job(c, &job, err);
-    if (rc == DR_OK) {
-        rc = dr_api_submit_job(c, job, err);
-    }
-    json_decref(job);
-    DR_TRY(rc);
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(read_job(c, &job, err));
+    DR_TRY(dr_api_submit_job(c, job, err));
     DR_AUTO(json) json_t *operation = c->reply;
     const int64_t op_id = dr_json_get_integer(operation, "id");
-    if ((rc = read_erasure(c, op_id, &c->reply, err)) == DR_OK) {
-        dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
-        (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
-    }
-    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
+    c->reply = NULL;
+    DR_TRY(read_erasure(c, op_id, &c->reply, err));
+    dr_json_put(&c->reply, "repeated", json_incref(json_object_get(operation, "repeated")));
+    (void)snprintf(c->location, sizeof c->location, "/erasures/%lld", (long long)op_id);
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 struct listing {
@@ -86,14 +80,10 @@ enum dr_code dr_api_erasures(struct dr_call *c, struct dr_err *err)
 {
     struct listing l = {.queue = c->api->serve->queue, .before = INT64_MAX, .limit = LISTED};
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &l.before, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_call_query_i64(c, "limit", 1, LISTED_MAX, &l.limit, err));
     c->place = DR_AT_DATA;
     l.erasures = json_array();
-    rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
+    const enum dr_code rc = dr_queue_each_erasure(l.queue, 0, add_erasure, &l, err);
     c->reply =
         json_pack("{s:o, s:I, s:I}", "erasures", l.erasures, "open", l.open, "overdue", l.overdue);
     return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
@@ -106,14 +96,12 @@ enum dr_code dr_api_erasures_find(struct dr_call *c, struct dr_err *err)
     json_t *found = NULL;
     dr_jr_init(&body, c->json, "body", err);
     (void)dr_jr_object(&body, "person", true, &person);
-    enum dr_code rc = dr_jr_finish(&body);
-    if (rc == DR_OK && json_object_size(person) == 0) {
-        rc = dr_fail(err, DR_INPUT,
-                     "body.person: expected an identity such as {\"email\": \"...\"}");
+    DR_TRY(dr_jr_finish(&body));
+    if (json_object_size(person) == 0) {
+        return dr_fail(err, DR_INPUT,
+                       "body.person: expected an identity such as {\"email\": \"...\"}");
     }
-    if (rc == DR_OK) {
-        rc = dr_erasure_list(c->api->serve->queue, person, &found, err);
-    }
+    DR_TRY(dr_erasure_list(c->api->serve->queue, person, &found, err));
     c->reply = json_pack("{s:o}", "erasures", found);
-    return rc == DR_OK && c->reply == NULL ? dr_fail_text(err) : rc;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }

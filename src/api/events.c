@@ -73,18 +73,17 @@ static enum dr_code read_list(const struct stream *s, json_t **out, struct dr_er
 {
     struct dr_op op;
     struct dr_op_ids ids;
-    json_t *list = json_array();
-    enum dr_code rc = dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err);
-    for (uint32_t i = 0; rc == DR_OK && i < ids.count; i++) {
-        rc = dr_queue_op(s->api->serve->queue, ids.id[i], &op, err);
-        if (rc == DR_OK) {
+    DR_AUTO(json) json_t *list = json_array();
+    DR_TRY(dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err));
+    for (uint32_t i = 0; i < ids.count; i++) {
+        const enum dr_code rc = dr_queue_op(s->api->serve->queue, ids.id[i], &op, err);
+        if (rc != DR_NOT_FOUND) { /* else cleaned up meanwhile */
+            DR_TRY(rc);
             dr_json_push(&list, live_json(s->api, &op));
-        } else if (rc == DR_NOT_FOUND) { /* cleaned up meanwhile */
-            rc = DR_OK;
         }
     }
-    *out = json_pack("{s:o, s:i}", "operations", list, "limit", DR_WATCH_OPS);
-    return rc;
+    *out = json_pack("{s:O, s:i}", "operations", list, "limit", DR_WATCH_OPS);
+    return DR_OK;
 }
 
 static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err *err)
@@ -101,15 +100,13 @@ static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err
 static enum dr_code next_event(struct stream *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *state = NULL;
-    enum dr_code rc = s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err);
-    char *text = rc == DR_OK && state != NULL
-                     ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4))
-                     : NULL;
-    char *event = text != NULL ? dr_asprintf("data: %s\n\n", text) : NULL;
-    free(text);
-    if (event == NULL) {
-        return rc != DR_OK ? rc : dr_fail_text(err);
+    DR_TRY(s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err));
+    char *text = state != NULL ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : NULL;
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
+    char *event = dr_asprintf("data: %s\n\n", text);
+    free(text);
     s->unsent = s->event != NULL && strcmp(s->event, event) == 0 ? ":\n\n" : event;
     dr_free(s->event);
     s->event = event;
@@ -156,25 +153,27 @@ static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct
     return dr_call_query_i64(c, "offset", 0, INT32_MAX, &s->offset, err);
 }
 
+static enum dr_code open_stream(struct dr_call *c, struct stream *s, struct dr_err *err)
+{
+    if (atomic_fetch_add(&c->api->streams, 1) >= STREAMS_MAX) {
+        return dr_fail(err, DR_BUSY, "%d viewers are connected; try again later", STREAMS_MAX);
+    }
+    DR_TRY(read_query(c, s, err));
+    c->place = DR_AT_DATA;
+    DR_TRY(next_event(s, err));
+    c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
+                                                  destroy_stream);
+    return c->stream == NULL ? dr_fail_nomem(err) : DR_OK;
+}
+
 enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
 {
     struct stream *s = dr_calloc(1, sizeof *s);
     s->api = c->api;
-    enum dr_code rc =
-        atomic_fetch_add(&c->api->streams, 1) >= STREAMS_MAX
-            ? dr_fail(err, DR_BUSY, "%d viewers are connected; try again later", STREAMS_MAX)
-            : read_query(c, s, err);
-    if (rc == DR_OK) {
-        c->place = DR_AT_DATA;
-        rc = next_event(s, err);
-    }
-    if (rc == DR_OK) {
-        c->stream = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, BLOCK_BYTES, read_stream, s,
-                                                      destroy_stream);
-    }
-    if (c->stream == NULL) {
+    const enum dr_code rc = open_stream(c, s, err);
+    if (rc != DR_OK) {
         destroy_stream(s);
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
+        return rc;
     }
     c->content_type = "text/event-stream";
     (void)MHD_add_response_header(c->stream, "X-Accel-Buffering", "no"); /* for nginx */

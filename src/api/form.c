@@ -66,18 +66,16 @@ enum dr_code dr_api_job_of_form(const char *kind_name, const char *name, const j
         return dr_fail(err, DR_INPUT, "body.name: %s %s", kind->name,
                        name == NULL ? "needs a name" : "takes no name");
     }
-    struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = json_object()};
-    enum dr_code rc = d.job == NULL ? dr_fail_text(err) : read_options(form, options, d.given, err);
-    if (rc == DR_OK) {
-        rc = dr_draft_set_keys(form->options, d.given, d.job, err);
-    }
-    if (rc == DR_OK && name != NULL) {
-        rc = dr_json_set(d.job, form->name_key, json_string(name), err);
-    }
-    if (rc == DR_OK && form->finish != NULL) {
-        rc = form->finish(&d, err);
-    }
-    json_decref(d.given);
+    DR_AUTO(json) json_t *given = json_object();
+    struct dr_draft d = {.job = json_pack("{s:s}", "kind", kind->name), .given = given};
     *out = d.job;
-    return rc;
+    DR_TRY(d.job == NULL ? dr_fail_text(err) : read_options(form, options, d.given, err));
+    DR_TRY(dr_draft_set_keys(form->options, d.given, d.job, err));
+    if (name != NULL) {
+        DR_TRY(dr_json_set(d.job, form->name_key, json_string(name), err));
+    }
+    if (form->finish != NULL) {
+        DR_TRY(form->finish(&d, err));
+    }
+    return DR_OK;
 }

@@ -446,6 +446,22 @@ static enum dr_code listen_at(struct dr_grpc *g, const char *where, struct dr_er
     return DR_OK;
 }
 
+/* Fewer threads than slots still work. */
+static enum dr_code start_serving(struct dr_grpc *g, const char *where, struct dr_err *err)
+{
+    DR_TRY(listen_at(g, where, err));
+    grpc_server_start(g->server);
+    g->active = SLOTS;
+    for (unsigned i = 0; i < SLOTS; i++) {
+        accept_next(&g->slot[i]);
+    }
+    while (g->thread_count < SLOTS &&
+           pthread_create(&g->thread[g->thread_count], NULL, work, g) == 0) {
+        g->thread_count++;
+    }
+    return g->thread_count == 0 ? dr_fail(err, DR_NOMEM, "cannot start a thread for gRPC") : DR_OK;
+}
+
 enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_err *err)
 {
     const char *where = api->serve->grpc_listen;
@@ -461,22 +477,7 @@ enum dr_code dr_grpc_start(struct dr_api *api, struct dr_grpc **out, struct dr_e
         g->slot[i].server = g;
         (void)pthread_mutex_init(&g->slot[i].mutex, NULL);
     }
-    enum dr_code rc = listen_at(g, where, err);
-    if (rc == DR_OK) {
-        grpc_server_start(g->server);
-        g->active = SLOTS;
-        for (unsigned i = 0; i < SLOTS; i++) {
-            accept_next(&g->slot[i]);
-        }
-    }
-    while (rc == DR_OK && g->thread_count < SLOTS) {
-        if (pthread_create(&g->thread[g->thread_count], NULL, work, g) != 0) {
-            rc = g->thread_count == 0 ? dr_fail(err, DR_NOMEM, "cannot start a thread for gRPC")
-                                      : DR_OK;
-            break; /* fewer threads still work */
-        }
-        g->thread_count++;
-    }
+    const enum dr_code rc = start_serving(g, where, err);
     if (rc != DR_OK) {
         dr_grpc_stop(g);
         return rc;

@@ -123,16 +123,12 @@ static enum dr_code read_cleanup(struct dr_call *c, uint32_t *what, bool *is_dry
     (void)dr_jr_array(&r, "what", true, WHATS_MAX, &list);
     (void)dr_jr_i64(&r, "same_database", false, 1, INT64_MAX, replaced_op);
     (void)dr_jr_bool(&r, "dry_run", false, is_dry_run);
-    enum dr_code rc = dr_jr_finish(&r);
+    DR_TRY(dr_jr_finish(&r));
     json_array_foreach((json_t *)list, i, item)
     {
-        if (rc == DR_OK) {
-            rc = add_what(item, i, what, err);
-        }
+        DR_TRY(add_what(item, i, what, err));
     }
-    return rc == DR_OK && *what == 0
-               ? dr_fail(err, DR_INPUT, "body.what: names nothing to clean up")
-               : rc;
+    return *what == 0 ? dr_fail(err, DR_INPUT, "body.what: names nothing to clean up") : DR_OK;
 }
 
 /* Operators may do a dry run. A real cleanup cannot be undone and needs an admin. */
@@ -158,19 +154,13 @@ enum dr_code dr_api_cleanup(struct dr_call *c, struct dr_err *err)
 /* --- history of rollbacks ----------------------------------------------------------------------
  */
 
-static json_t *time_json(dr_wall_ms at)
-{
-    char text[32];
-    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
-}
-
 static json_t *run_json(const struct dr_rollback_run *r)
 {
     return json_pack("{s:I, s:I, s:s, s:o, s:o, s:o, s:o, s:o, s:I, s:I, s:I, s:I, s:s, s:o}", "id",
                      (json_int_t)r->id, "operation", (json_int_t)r->op_id, "trigger", r->trigger,
                      "by", dr_show_text_json(r->by), "reason", dr_show_text_json(r->reason),
                      "to_step", r->to_step == 0 ? json_null() : json_integer(r->to_step), "started",
-                     time_json(r->started_at), "ended", time_json(r->ended_at), "steps",
+                     dr_json_time(r->started_at), "ended", dr_json_time(r->ended_at), "steps",
                      (json_int_t)r->steps, "undone", (json_int_t)r->undone, "failed",
                      (json_int_t)r->failed, "worked_ms", (json_int_t)r->worked_ms, "result",
                      r->result, "first_error",
@@ -207,7 +197,7 @@ enum dr_code dr_api_op_rollbacks(struct dr_call *c, struct dr_err *err)
 {
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(c->api->serve->queue, c->op_id, &op, err);
-    c->place = rc == DR_OK ? DR_AT_NOTHING : c->place;
-    return rc == DR_OK ? answer_runs(c, c->op_id, err) : rc;
+    DR_TRY(dr_queue_op(c->api->serve->queue, c->op_id, &op, err));
+    c->place = DR_AT_NOTHING;
+    return answer_runs(c, c->op_id, err);
 }

@@ -120,13 +120,12 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
     if (c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &p.job, err);
+    DR_TRY(dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err));
+    if (text != NULL) {
+        DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &p.job, err));
     }
-    if (rc == DR_OK && p.job != NULL) {
-        rc = dr_request_parse(p.job, "stored job", &p.request, err);
-    }
+    enum dr_code rc =
+        p.job != NULL ? dr_request_parse(p.job, "stored job", &p.request, err) : DR_OK;
     if (rc == DR_OK && p.request != NULL) {
         rc = may_choose_destination(c, p.request, err);
     }
@@ -199,33 +198,35 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     return add_warnings(c, dr_plan_scope(p->plan), err);
 }
 
+static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, const json_t *asked,
+                                  bool is_configured, struct dr_err *err)
+{
+    const char *key = NULL;
+    int64_t op_id = 0;
+    DR_TRY(dr_api_read_key(c, &key, err));
+    if (key != NULL) {
+        c->place = DR_AT_DATA;
+        DR_TRY(dr_job_find(c->api->serve->queue, key, asked, &op_id, err));
+    }
+    if (op_id != 0) {
+        return answer_op(c, op_id, true, err);
+    }
+    c->place = DR_AT_NOTHING;
+    DR_TRY(parse_job(c, p->job, asked, p, err));
+    if (p->request->irreversible) {
+        DR_TRY(may_be_irreversible(c, is_configured, err));
+    }
+    const struct dr_job_put put = {.wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
+    return plan_and_store(c, p, &put, is_configured, err);
+}
+
 /* Takes the reference to `job`. `asked` is what the sender asked for, which an idempotency key
  * stands for; `is_configured` says that the configuration wants it irreversible. */
 static enum dr_code submit(struct dr_call *c, json_t *job, const json_t *asked, bool is_configured,
                            struct dr_err *err)
 {
-    const char *key = NULL;
-    int64_t op_id = 0;
     struct dr_prepared p = {.job = job};
-    enum dr_code rc = dr_api_read_key(c, &key, err);
-    if (rc == DR_OK && key != NULL) {
-        c->place = DR_AT_DATA;
-        rc = dr_job_find(c->api->serve->queue, key, asked, &op_id, err);
-    }
-    if (rc == DR_OK && op_id != 0) {
-        rc = answer_op(c, op_id, true, err);
-    } else if (rc == DR_OK) {
-        c->place = DR_AT_NOTHING;
-        rc = parse_job(c, job, asked, &p, err);
-        if (rc == DR_OK && p.request->irreversible) {
-            rc = may_be_irreversible(c, is_configured, err);
-        }
-        if (rc == DR_OK) {
-            const struct dr_job_put put = {
-                .wish = DR_WISH_RUN, .by = c->who, .key = key, .asked = asked};
-            rc = plan_and_store(c, &p, &put, is_configured, err);
-        }
-    }
+    const enum dr_code rc = find_or_store(c, &p, asked, is_configured, err);
     dr_prepared_fini(&p);
     return rc;
 }
@@ -295,23 +296,23 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
     return options->sample_rows > 0 ? add_sample(c, p, options, err) : DR_OK;
 }
 
+static enum dr_code answer_plan(struct dr_call *c, struct dr_prepared *p, struct dr_err *err)
+{
+    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = c->who};
+    struct plan_options options = {0};
+    DR_TRY(read_plan_body(c, &p->job, &options, err));
+    if (options.sample_rows > 0 && options.is_kept) {
+        return dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
+    }
+    DR_TRY(parse_job(c, p->job, p->job, p, err));
+    return options.is_kept ? plan_and_store(c, p, &put, false, err) : dry_run(c, p, &options, err);
+}
+
 /* A dry run, or with "keep" a stored plan that runs only when somebody resumes it. */
 enum dr_code dr_api_plan(struct dr_call *c, struct dr_err *err)
 {
-    const struct dr_job_put put = {.wish = DR_WISH_HOLD, .by = c->who};
     struct dr_prepared p = {0};
-    struct plan_options options = {0};
-    enum dr_code rc = read_plan_body(c, &p.job, &options, err);
-    if (rc == DR_OK && options.sample_rows > 0 && options.is_kept) {
-        rc = dr_fail(err, DR_INPUT, "body.sample: cannot be used with \"keep\"");
-    }
-    if (rc == DR_OK) {
-        rc = parse_job(c, p.job, p.job, &p, err);
-    }
-    if (rc == DR_OK) {
-        rc = options.is_kept ? plan_and_store(c, &p, &put, false, err)
-                             : dry_run(c, &p, &options, err);
-    }
+    const enum dr_code rc = answer_plan(c, &p, err);
     dr_prepared_fini(&p);
     return rc;
 }
@@ -356,15 +357,12 @@ enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)
     DR_AUTO(json) json_t *asked = NULL;
     DR_AUTO(json)
     json_t *job = json_pack("{s:b, s:b}", "allow_scan", route->allows_scan, "must_exist", true);
-    enum dr_code rc = read_form(c, kind, &asked, err);
-    if (rc == DR_OK &&
-        (json_object_update(job, section) != 0 || json_object_update(job, asked) != 0)) {
-        rc = dr_fail_text(err);
+    DR_TRY(read_form(c, kind, &asked, err));
+    if (json_object_update(job, section) != 0 || json_object_update(job, asked) != 0) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK) {
-        bool is_configured = dr_json_get_flag(section, "irreversible");
-        rc = submit(c, json_incref(job), asked, is_configured, err);
-    }
+    bool is_configured = dr_json_get_flag(section, "irreversible");
+    const enum dr_code rc = submit(c, json_incref(job), asked, is_configured, err);
     if (rc == DR_NOT_FOUND) {
         c->place = DR_AT_DATA; /* the path names what is missing: 404 */
     }

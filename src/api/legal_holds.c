@@ -32,9 +32,7 @@ enum dr_code dr_api_release_legal_hold(struct dr_call *c, struct dr_err *err)
         struct dr_jr jr;
         dr_jr_init(&jr, c->json, "body", err);
         (void)dr_jr_string(&jr, "reason", false, &reason);
-        if (dr_jr_finish(&jr) != DR_OK) {
-            return jr.rc;
-        }
+        DR_TRY(dr_jr_finish(&jr));
     }
     c->status = MHD_HTTP_OK;
     return dr_legal_hold_release(c->api->serve->queue, c->param, reason, c->who, &c->reply, err);

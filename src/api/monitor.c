@@ -363,10 +363,9 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
     struct dr_queue_facts all;
     struct dr_queue *q = api->serve->queue;
     const struct dr_config *config = api->serve->config;
-    enum dr_code rc = dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err);
+    DR_TRY(dr_health_rules_of(config == NULL ? NULL : config->json, &rules, err));
     rules.asks_nodes = rules.counts_holds = false;
     rules.archive_bytes = 0;
-    DR_TRY(rc);
     DR_TRY(dr_health_look(q, NULL, &rules, &r, err));
     DR_TRY(dr_queue_numbers(q, r.at, 0, &all, err));
     DR_TRY(see_rollbacks(api, err));
@@ -381,27 +380,31 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
     return DR_OK;
 }
 
+/* Under api->scrape. */
+static enum dr_code scrape(struct dr_call *c, bool is_ready, struct dr_err *err)
+{
+    struct dr_api *api = c->api;
+    DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
+    DR_TRY(dr_each_op(api->serve->queue, add_op, s, err));
+    DR_TRY(set_health(api, err));
+    set_gauges(api->metrics, s);
+    set_gauge(api->metrics, &is_ready_now, NULL, is_ready ? 1 : 0);
+    set_gauge(api->metrics, &build, DROVER_VERSION, 1);
+    set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
+    dr_metrics_text(api->metrics, &c->text);
+    dr_policy_metrics(api->serve->queue, &c->text);
+    c->content_type = "text/plain; version=0.0.4; charset=utf-8";
+    return DR_OK;
+}
+
 enum dr_code dr_api_metrics(struct dr_call *c, struct dr_err *err)
 {
     char why[DR_REASON_BYTES];
     struct dr_api *api = c->api;
-    DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
-    bool is = is_ready(api, why, sizeof why);
+    const bool was_ready = is_ready(api, why, sizeof why);
     c->place = DR_AT_DATA;
     (void)pthread_mutex_lock(&api->scrape);
-    enum dr_code rc = dr_each_op(api->serve->queue, add_op, s, err);
-    if (rc == DR_OK) {
-        rc = set_health(api, err);
-    }
-    if (rc == DR_OK) {
-        set_gauges(api->metrics, s);
-        set_gauge(api->metrics, &is_ready_now, NULL, is ? 1 : 0);
-        set_gauge(api->metrics, &build, DROVER_VERSION, 1);
-        set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
-        dr_metrics_text(api->metrics, &c->text);
-        dr_policy_metrics(api->serve->queue, &c->text);
-        c->content_type = "text/plain; version=0.0.4; charset=utf-8";
-    }
+    const enum dr_code rc = scrape(c, was_ready, err);
     (void)pthread_mutex_unlock(&api->scrape);
     return rc;
 }

@@ -34,12 +34,10 @@ enum dr_code dr_api_list(struct dr_call *c, struct dr_err *err)
     int64_t before = 0;
     int64_t limit = OPS_DEFAULT;
     uint32_t count = 0;
-    DR_AUTO(free) struct dr_op *page = NULL;
-    DR_AUTO(json) json_t *list = NULL;
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &before, err));
     DR_TRY(dr_call_query_i64(c, "limit", 1, OPS_MAX, &limit, err));
-    page = dr_calloc((size_t)limit, sizeof *page);
-    list = json_array();
+    DR_AUTO(free) struct dr_op *page = dr_calloc((size_t)limit, sizeof *page);
+    DR_AUTO(json) json_t *list = json_array();
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_ops(queue_of(c), before, page, (uint32_t)limit, &count, err));
     for (uint32_t i = 0; i < count; i++) {
@@ -56,10 +54,7 @@ enum dr_code dr_api_get(struct dr_call *c, struct dr_err *err)
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     c->reply = dr_show_op_json(queue_of(c), &op);
-    if (c->reply == NULL) {
-        return dr_fail_text(err);
-    }
-    return DR_OK;
+    return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code query_status(const struct dr_call *c, enum dr_step_status *out,
@@ -84,13 +79,11 @@ enum dr_code dr_api_steps(struct dr_call *c, struct dr_err *err)
     int64_t limit = STEPS_DEFAULT;
     uint32_t count = 0;
     enum dr_step_status status = DR_S_COUNT;
-    DR_AUTO(free) struct dr_step *page = NULL;
-    DR_AUTO(json) json_t *list = NULL;
     DR_TRY(dr_call_query_i64(c, "after", 0, INT64_MAX, &after, err));
     DR_TRY(dr_call_query_i64(c, "limit", 1, STEPS_MAX, &limit, err));
     DR_TRY(query_status(c, &status, err));
-    page = dr_calloc((size_t)limit, sizeof *page);
-    list = json_array();
+    DR_AUTO(free) struct dr_step *page = dr_calloc((size_t)limit, sizeof *page);
+    DR_AUTO(json) json_t *list = json_array();
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_op(queue_of(c), c->op_id, &op, err));
     DR_TRY(

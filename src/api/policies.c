@@ -32,11 +32,8 @@ enum dr_code dr_api_policy_runs(struct dr_call *c, struct dr_err *err)
     char name[API_TEXT_BYTES];
     int64_t limit = RUNS_LISTED;
     DR_TRY(dr_call_query_i64(c, "before", 1, INT64_MAX, &query.before, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = read_query(c, "policy", name, &query.name, err)) != DR_OK ||
-        (rc = dr_call_query_i64(c, "limit", 1, RUNS_LISTED_MAX, &limit, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_query(c, "policy", name, &query.name, err));
+    DR_TRY(dr_call_query_i64(c, "limit", 1, RUNS_LISTED_MAX, &limit, err));
     query.limit = (uint32_t)limit;
     c->place = DR_AT_DATA;
     return dr_policy_runs(c->api->serve->queue, &query, &c->reply, err);
@@ -48,12 +45,8 @@ enum dr_code dr_api_policy_days(struct dr_call *c, struct dr_err *err)
     char buf[API_TEXT_BYTES];
     const char *name = NULL;
     DR_TRY(dr_call_query_i64(c, "days", 1, DR_POLICY_DAYS_MAX, &days, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = read_query(c, "policy", buf, &name, err)) != DR_OK ||
-        (rc = dr_call_query_i64(c, "utc_offset", -EAST_MINUTES_MAX, EAST_MINUTES_MAX, &east,
-                                err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_query(c, "policy", buf, &name, err));
+    DR_TRY(dr_call_query_i64(c, "utc_offset", -EAST_MINUTES_MAX, EAST_MINUTES_MAX, &east, err));
     const struct dr_policy_days_query query = {name, (uint32_t)days, (int32_t)east};
     c->place = DR_AT_DATA;
     return dr_policy_days(c->api->serve->queue, &query, &c->reply, err);
@@ -65,13 +58,10 @@ enum dr_code dr_api_policy_report(struct dr_call *c, struct dr_err *err)
     char from_buf[API_TEXT_BYTES], to_buf[API_TEXT_BYTES];
     const char *from = NULL, *to = NULL;
     DR_TRY(dr_call_wants_html(c, &is_html, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = read_query(c, "from", from_buf, &from, err)) != DR_OK ||
-        (rc = read_query(c, "to", to_buf, &to, err)) != DR_OK ||
-        (rc = dr_api_begin_plan(c->api, err)) != DR_OK) {
-        return rc;
-    }
-    rc = dr_policy_report(c->api->serve->queue, from, to, &c->reply, err);
+    DR_TRY(read_query(c, "from", from_buf, &from, err));
+    DR_TRY(read_query(c, "to", to_buf, &to, err));
+    DR_TRY(dr_api_begin_plan(c->api, err));
+    const enum dr_code rc = dr_policy_report(c->api->serve->queue, from, to, &c->reply, err);
     dr_api_end_plan(c->api);
     c->place = rc == DR_INPUT ? DR_AT_NOTHING : DR_AT_DATA;
     DR_TRY(rc);
@@ -106,9 +96,7 @@ enum dr_code dr_api_policy_steer(struct dr_call *c, struct dr_err *err)
         if (order.verb >= DR_POLICY_APPROVE) {
             (void)dr_jr_string(&body, "approval", true, &order.approval_id);
         }
-        if (dr_jr_finish(&body) != DR_OK) {
-            return body.rc;
-        }
+        DR_TRY(dr_jr_finish(&body));
     }
     c->place = DR_AT_DATA;
     c->status = order.verb == DR_POLICY_RUN || order.verb == DR_POLICY_APPROVE ? MHD_HTTP_ACCEPTED

@@ -49,19 +49,13 @@ static enum dr_code dry_run(struct dr_call *c, const struct dr_rollback *r, stru
 static enum dr_code answer(struct dr_call *c, const struct body *b, struct dr_err *err)
 {
     const struct dr_serve *serve = c->api->serve;
-    struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {0};
     struct dr_op op;
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_op(serve->queue, c->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->place, err);
-    }
-    if (rc == DR_OK) {
-        rc = b->is_dry_run ? dry_run(c, &r, err)
-                           : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b->reason, err);
-    }
-    dr_rollback_fini(&r);
-    return rc;
+    DR_TRY(dr_queue_op(serve->queue, c->op_id, &op, err));
+    DR_TRY(dr_rollback_init(&r, serve->queue, serve->context, &op, &b->request, &c->place, err));
+    return b->is_dry_run ? dry_run(c, &r, err)
+                         : dr_api_answer_wish(c, DR_WISH_ROLLBACK, &r, b->reason, err);
 }
 
 enum dr_code dr_api_rollback(struct dr_call *c, struct dr_err *err)

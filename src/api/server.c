@@ -329,12 +329,22 @@ static enum dr_code parse_body(struct dr_call *c, struct dr_err *err)
     enum dr_code rc = dr_json_parse_saved("body", dr_str_text(&c->body), c->body.len,
                                           body_bytes_max(c), &c->json, err);
     dr_str_fini(&c->body); /* it may be large, and the work may take long */
-    dr_str_init(&c->body);
     DR_TRY(rc);
     if (!json_is_object(c->json)) {
         return dr_fail(err, DR_INPUT, "body: must be a JSON object");
     }
     return DR_OK;
+}
+
+static enum dr_code run_route(struct dr_call *c, struct dr_err *err)
+{
+    DR_TRY(parse_body(c, err));
+    /* A body that is a job is checked after it has been parsed. */
+    if (!c->route->is_catalog && !c->route->is_peer && c->route->run != dr_api_submit &&
+        c->route->run != dr_api_submit_form) {
+        DR_TRY(dr_access_check_body(DR_API_CALLER(c), c->route->info.name, c->json, err));
+    }
+    return c->route->run(c, err);
 }
 
 static enum MHD_Result answer(struct dr_call *c)
@@ -358,15 +368,7 @@ static enum MHD_Result answer(struct dr_call *c)
     c->status = MHD_HTTP_OK;
     c->place = DR_AT_NOTHING;
     (void)dr_discreet_reveal(NULL); /* forgets the connection's previous request */
-    enum dr_code rc = parse_body(c, &err);
-    /* A body that is a job is checked after it has been parsed. */
-    if (rc == DR_OK && !c->route->is_catalog && !c->route->is_peer &&
-        c->route->run != dr_api_submit && c->route->run != dr_api_submit_form) {
-        rc = dr_access_check_body(DR_API_CALLER(c), c->route->info.name, c->json, &err);
-    }
-    if (rc == DR_OK) {
-        rc = c->route->run(c, &err);
-    }
+    const enum dr_code rc = run_route(c, &err);
     if (rc != DR_OK) {
         dr_call_fail_err(c, rc, &err);
     }
@@ -491,6 +493,18 @@ static enum dr_code start_daemon(struct dr_api *api, int fd, struct dr_err *err)
     return DR_OK;
 }
 
+/* *fd_out is the listening socket, which is the daemon's once that runs. */
+static enum dr_code start_servers(struct dr_api *api, int *fd_out, struct dr_err *err)
+{
+    const struct dr_serve *s = api->serve;
+    if (s->tokens_path != NULL) {
+        DR_TRY(dr_tokens_load(s->tokens_path, &api->tokens, err));
+    }
+    DR_TRY(dr_listen_open(s->listen, api->tokens == NULL, fd_out, &api->port, err));
+    DR_TRY(start_daemon(api, *fd_out, err));
+    return s->grpc_listen != NULL ? dr_grpc_start(api, &api->grpc, err) : DR_OK;
+}
+
 enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct dr_api **out,
                           struct dr_err *err)
 {
@@ -504,19 +518,7 @@ enum dr_code dr_api_start(const struct dr_serve *s, struct dr_metrics *m, struct
     (void)pthread_mutex_init(&api->scrape, NULL);
     api->timeline = dr_timeline_create();
     api->maps = dr_step_maps_create();
-    enum dr_code rc = DR_OK;
-    if (s->tokens_path != NULL) {
-        rc = dr_tokens_load(s->tokens_path, &api->tokens, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_listen_open(s->listen, api->tokens == NULL, &fd, &api->port, err);
-    }
-    if (rc == DR_OK) {
-        rc = start_daemon(api, fd, err);
-    }
-    if (rc == DR_OK && s->grpc_listen != NULL) {
-        rc = dr_grpc_start(api, &api->grpc, err);
-    }
+    const enum dr_code rc = start_servers(api, &fd, err);
     if (rc != DR_OK) {
         if (fd >= 0 && api->daemon == NULL) {
             (void)close(fd);

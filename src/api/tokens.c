@@ -172,7 +172,7 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
     DR_AUTO(json) json_t *list = NULL;
     json_t *item;
     size_t i;
-    enum dr_code rc = dr_json_parse(path, text, strlen(text), &list, err);
+    DR_TRY(dr_json_parse(path, text, strlen(text), &list, err));
     json_array_foreach(list, i, item)
     {
         const char *role = "";
@@ -184,11 +184,10 @@ static enum dr_code parse_json(struct dr_tokens *t, const char *path, const char
         (void)dr_jr_string(&r, "role", true, &role);
         (void)dr_jr_string(&r, "name", true, &name);
         (void)dr_jr_string(&r, "token", true, &token);
-        rc = dr_jr_finish(&r);
-        DR_TRY(rc);
+        DR_TRY(dr_jr_finish(&r));
         DR_TRY(add_token(t, where, role, name, token, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_tokens_load(const char *path, struct dr_tokens **out, struct dr_err *err)

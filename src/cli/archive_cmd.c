@@ -75,18 +75,19 @@ static bool is_as_listed(const struct dr_inventory *v, const struct dr_archive_o
 static enum dr_code check_segments(struct segments *s, const struct dr_inventory *v,
                                    bool needs_manifest, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < v->expected.count; i++) {
+    for (size_t i = 0; i < v->expected.count; i++) {
         struct dr_archive_portion portion = {.bytes = s->is_verify ? UINT64_MAX : 0};
         const struct dr_archive_object *o = &v->expected.at[i];
         struct dr_archive_summary found = {
             .frames = o->frames, .items = o->items, .bytes = o->bytes};
-        rc = !s->is_verify && is_as_listed(v, o) ? DR_OK
-                                                 : dr_inventory_check(v, o, &portion, &found, err);
+        const enum dr_code rc = !s->is_verify && is_as_listed(v, o)
+                                    ? DR_OK
+                                    : dr_inventory_check(v, o, &portion, &found, err);
         if (dr_inventory_is_damage(&v->place.repository, rc)) {
             note_damage(s, err);
             dr_err_clear(err);
-            rc = DR_OK;
+        } else {
+            DR_TRY(rc);
         }
         s->files++;
         s->bytes += found.is_missing ? 0 : found.bytes;
@@ -94,7 +95,6 @@ static enum dr_code check_segments(struct segments *s, const struct dr_inventory
         s->items += found.items;
         s->damaged_frames += found.damaged_frames;
     }
-    DR_TRY(rc);
     if (v->manifest_error.code != DR_OK && needs_manifest) {
         note_damage(s, &v->manifest_error);
     }
@@ -105,18 +105,12 @@ static enum dr_code check_op(struct segments *s, const struct dr_op *op, struct 
 {
     DR_AUTO(inventory) struct dr_inventory v = {0};
     s->c->place = DR_AT_ARCHIVE;
-    enum dr_code rc = dr_inventory_take(s->c->queue, op, &v, err);
+    DR_TRY(dr_inventory_take(s->c->queue, op, &v, err));
     bool is_lost = false;
     s->is_encrypted = dr_uid_is_encrypted(op->uid);
-    if (rc == DR_OK) {
-        rc = check_key(s, op, &is_lost, err);
-    }
+    DR_TRY(check_key(s, op, &is_lost, err));
     s->files += is_lost ? v.expected.count : 0;
-    DR_TRY(rc);
-    if (!is_lost) {
-        DR_TRY(check_segments(s, &v, op->archive_until != 0, err));
-    }
-    return DR_OK;
+    return is_lost ? DR_OK : check_segments(s, &v, op->archive_until != 0, err);
 }
 
 /* `until` is a text or NULL. */
@@ -225,31 +219,23 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
 
 static enum dr_code list_ops(struct segments *all, struct dr_err *err)
 {
-    struct dr_census census;
-    enum dr_code rc = dr_census_take(all->c->queue, &census, err);
-    if (rc == DR_OK) {
-        const enum dr_code ignored =
-            dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
-        (void)ignored;
-        all->census = census.count > OPENED_MAX ? &census : NULL;
-        all->unreachable = census.unreachable;
-        rc = dr_each_op(all->c->queue, list_op, all, err);
-        all->census = NULL;
-        all->unreachable = NULL;
-        json_decref(all->checked);
-    }
-    if (rc == DR_OK && census.failure.code != DR_OK) { /* after the archives in other places */
+    DR_AUTO(census) struct dr_census census = {0};
+    DR_TRY(dr_census_take(all->c->queue, &census, err));
+    const enum dr_code ignored =
+        dr_queue_load_document(all->c->queue, DR_DOCUMENT_ARCHIVE_CHECK, &all->checked, NULL);
+    (void)ignored;
+    all->census = census.count > OPENED_MAX ? &census : NULL;
+    all->unreachable = census.unreachable;
+    const enum dr_code rc = dr_each_op(all->c->queue, list_op, all, err);
+    all->census = NULL;
+    all->unreachable = NULL;
+    json_decref(all->checked);
+    DR_TRY(rc);
+    if (census.failure.code != DR_OK) { /* after the archives in other places */
         all->c->place = DR_AT_ARCHIVE;
-        rc = dr_fail(err, census.failure.code, "%s", census.failure.msg);
+        return dr_fail(err, census.failure.code, "%s", census.failure.msg);
     }
-    dr_census_fini(&census);
-    return rc;
-}
-
-static const char *get_fact(const struct dr_inventory *v, const char *key, const char *otherwise)
-{
-    const char *text = dr_json_get_text(v->manifest.facts, key);
-    return text != NULL ? text : otherwise;
+    return DR_OK;
 }
 
 /* An archive in the bucket that the queue, if there is one, does not know. */
@@ -262,11 +248,12 @@ static enum dr_code list_stranger(struct segments *all, const struct dr_archive_
     DR_TRY(dr_inventory_take_bare(place, &v, err));
     DR_TRY(check_segments(&s, &v, true, err));
     if (s.files > 0) {
-        const char *status = get_fact(&v, "status", "");
+        const char *status = dr_json_get_string(v.manifest.facts, "status");
         const bool is_word = status[strspn(status, "abcdefghijklmnopqrstuvwxyz ")] == '\0';
         DR_TRY(add_line(all,
-                        archive_json(place, get_fact(&v, "target", ""), is_word ? status : "",
-                                     get_fact(&v, "expires_at", NULL), &s),
+                        archive_json(place, dr_json_get_string(v.manifest.facts, "target"),
+                                     is_word ? status : "",
+                                     dr_json_get_text(v.manifest.facts, "expires_at"), &s),
                         dr_json_get_integer(v.manifest.facts, "expires_ms"), &s, err));
     }
     return DR_OK;
@@ -311,20 +298,17 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
         (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
                      "SEGMENTS", "BYTES", "FRAMES", "ITEMS", "KEPT UNTIL");
     }
-    all.uids = json_object();
-    rc = op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK;
-    if (rc == DR_OK && has_bucket) {
-        rc = list_bucket(&all, err);
-    }
-    json_decref(all.uids);
-    if (rc != DR_OK) {
-        json_decref(all.list);
-        return rc;
+    DR_AUTO(json) json_t *list = all.list;
+    DR_AUTO(json) json_t *uids = json_object();
+    all.uids = uids;
+    DR_TRY(op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK);
+    if (has_bucket) {
+        DR_TRY(list_bucket(&all, err));
     }
     if (all.files == 0) {
         dr_cli_say(c, "no archives");
     }
-    return all.list != NULL ? dr_cli_put_json(all.list, err) : DR_OK;
+    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 static enum dr_code verify_child(void *arg, const struct dr_op *child, struct dr_err *err)
@@ -399,9 +383,8 @@ static enum dr_code expire_due(struct expiry *x, struct dr_err *err)
     DR_TRY(rc);
     if (x->failure.code != DR_OK) {
         *err = x->failure;
-        DR_TRY(err->code);
     }
-    return DR_OK;
+    return x->failure.code;
 }
 
 static enum dr_code expire_one(struct expiry *x, struct dr_err *err)

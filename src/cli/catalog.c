@@ -32,9 +32,8 @@ static enum dr_code list_files(void *arg, json_t **out, struct dr_err *err)
 static enum dr_code read_file(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *all = NULL;
-    enum dr_code rc = list_files(arg, &all, err);
+    DR_TRY(list_files(arg, &all, err));
     *out = json_incref((json_t *)dr_record_find(all, "name", table));
-    DR_TRY(rc);
     if (*out == NULL) {
         return dr_fail(err, DR_NOT_FOUND, "there is no sharded table \"%s\"", table);
     }

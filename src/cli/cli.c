@@ -12,8 +12,16 @@
 #include "cli/reword.h"
 #include "cli/served.h"
 
-static enum dr_code run_command(struct dr_cli *c, int *exit_out, struct dr_err *err)
+static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *argv,
+                                struct dr_args *args, int *exit_out, struct dr_err *err)
 {
+    DR_TRY(dr_cli_read_command(c, argc, argv, dr_global_options(), args, err));
+    if (!dr_args_has(args, "help")) {
+        DR_TRY(dr_cli_choose_server(c, err));
+    }
+    if (!dr_command_is(c->command, "help")) {
+        DR_TRY(dr_cli_init(c, err));
+    }
     dr_cli_print_unit_warnings(c);
     const bool is_sent = c->server != NULL && dr_reach_of(c->command)->way == DR_WAY_SENT;
     return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
@@ -49,12 +57,12 @@ static bool is_json_asked(int argc, const char *const *argv)
 /* One line in the form of the HTTP API's errors. Standard output stays reserved for results. */
 static void print_error_json(enum dr_code code, const char *message)
 {
+    DR_AUTO(json)
     json_t *line = json_pack("{s:{s:s, s:o}}", "error", "code", dr_code_name(code), "message",
                              dr_show_text_json(message));
     if (line != NULL && json_dumpf(line, stderr, JSON_PRESERVE_ORDER) == 0) {
         (void)fputc('\n', stderr);
     }
-    json_decref(line);
 }
 
 static void print_error(const struct dr_cli *c, enum dr_code code, const char *message,
@@ -83,16 +91,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     if (is_version_asked(argc, argv)) {
         argv = version_argv;
     }
-    enum dr_code rc = dr_cli_read_command(&c, argc, argv, dr_global_options(), &args, &err);
-    if (rc == DR_OK && !dr_args_has(&args, "help")) {
-        rc = dr_cli_choose_server(&c, &err);
-    }
-    if (rc == DR_OK && !dr_command_is(c.command, "help")) {
-        rc = dr_cli_init(&c, &err);
-    }
-    if (rc == DR_OK) {
-        rc = run_command(&c, &exit_code, &err);
-    }
+    const enum dr_code rc = run_command(&c, argc, argv, &args, &exit_code, &err);
     if (rc != DR_OK) {
         /* Shared state is a server, not a folder that cannot be written. */
         const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);

@@ -158,7 +158,7 @@ DR_MUST enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op,
                                        struct dr_err *err);
 
 /* --- run.c ------------------------------------------------------------------------------------ */
-/* Plan, approve, store and work on a job; the command `run` and the short forms. Takes `job`. */
+/* Plan, approve, store and work on a job; the command `run` and the short forms. */
 DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 
@@ -285,7 +285,7 @@ DR_MUST enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, str
 /* The tuning options of the command line as a tuning object; *out NULL when none is given. */
 DR_MUST enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out,
                                            struct dr_err *err);
-/* dr_job_parse, with warnings about the options that were typed. Takes the reference to `job`. */
+/* dr_job_parse, with warnings about the options that were typed. */
 DR_MUST enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_prepared *out, struct dr_err *err);
 

@@ -83,18 +83,14 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
     DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *job = NULL;
     struct dr_request *request = NULL;
-    enum dr_code rc = dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse("stored job", text, strlen(text), &job, err);
+    DR_TRY(dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err));
+    if (text != NULL) {
+        DR_TRY(dr_json_parse("stored job", text, strlen(text), &job, err));
     }
+    DR_TRY(dr_request_parse(job, "stored job", &request, err));
+    request->planned_at = op->created_at;
+    enum dr_code rc = dr_steer_read_tuning(c->queue, op->id, &request->tuning, err);
     if (rc == DR_OK) {
-        rc = dr_request_parse(job, "stored job", &request, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_steer_read_tuning(c->queue, op->id, &request->tuning, err);
-    }
-    if (rc == DR_OK) {
-        request->planned_at = op->created_at;
         rc = dr_plan_scope_of_request(request, out, err);
     }
     dr_request_destroy(request);
@@ -105,9 +101,9 @@ static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t 
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *summary = NULL;
-    enum dr_code rc = dr_job_read_summary(c->queue, op->id, &summary, err);
+    DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
     *out = json_incref(json_object_get(summary, "scope"));
-    return rc == DR_OK && *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : rc;
+    return *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : DR_OK;
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */

@@ -85,10 +85,8 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
     DR_AUTO(json) json_t *answer = NULL;
     struct reader r = {.download = download};
     *summary_out = NULL;
-    enum dr_code rc = dr_cli_id(c, 0, &op_id, err);
-    if (rc == DR_OK) {
-        rc = make_body(download, &body, err);
-    }
+    DR_TRY(dr_cli_id(c, 0, &op_id, err));
+    DR_TRY(make_body(download, &body, err));
     (void)snprintf(path, sizeof path, "/operations/%lld/archive/export", (long long)op_id);
     const struct dr_cli_request request = {.method = "POST",
                                            .path = path,
@@ -97,9 +95,7 @@ enum dr_code dr_cli_download(struct dr_cli *c, const struct dr_download *downloa
                                            .is_slow = true,
                                            .take = take,
                                            .take_arg = &r};
-    if (rc == DR_OK) {
-        rc = dr_cli_request(c, &request, &answer, err);
-    }
+    enum dr_code rc = dr_cli_request(c, &request, &answer, err);
     if (r.failure.code != DR_OK) {
         *err = r.failure;
         rc = err->code;

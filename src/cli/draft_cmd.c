@@ -64,11 +64,9 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
         return DR_OK;
     }
     struct dr_yaml *file = NULL;
-    enum dr_code rc = dr_yaml_parse("draft.yaml", dr_str_text(text), &file, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_put_json(
-            json_pack("{s:s, s:O}", "text", dr_str_text(text), "file", dr_yaml_root(file)), err);
-    }
+    DR_TRY(dr_yaml_parse("draft.yaml", dr_str_text(text), &file, err));
+    const enum dr_code rc = dr_cli_put_json(
+        json_pack("{s:s, s:O}", "text", dr_str_text(text), "file", dr_yaml_root(file)), err);
     dr_yaml_destroy(file);
     return rc;
 }
@@ -109,13 +107,12 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     DR_AUTO(json) json_t *result = NULL;
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
-    enum dr_code rc = dr_draft_check_maps(query, &result, &text, err);
-    if (rc == DR_OK) {
-        if (c->is_json) {
-            rc = dr_cli_put_json(json_incref(result), err);
-        } else {
-            dr_cli_put_text(&text);
-        }
+    DR_TRY(dr_draft_check_maps(query, &result, &text, err));
+    enum dr_code rc = DR_OK;
+    if (c->is_json) {
+        rc = dr_cli_put_json(json_incref(result), err);
+    } else {
+        dr_cli_put_text(&text);
     }
     if (dr_json_get_length(result, "findings") > 0) {
         *exit_out = DR_EXIT_UNHEALTHY;
@@ -128,27 +125,31 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     return rc;
 }
 
+/* Fills the arrays that `query` points to. */
+static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
+                               struct dr_draft_source *source, int *exit_out, struct dr_err *err)
+{
+    struct dr_coverage_query query = {.map = map, .source = source};
+    c->place = DR_AT_NOTHING;
+    for (uint32_t i = 0; (i == 0 || dr_args_nth(c->args, "map", i) != NULL); i++) {
+        DR_TRY(dr_subject_map_load(dr_args_nth(c->args, "map", i), &map[query.map_count++], err));
+    }
+    for (uint32_t i = 0; dr_args_nth(c->args, "url", i) != NULL; i++) {
+        source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
+        source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
+    }
+    return put_findings(c, &query, exit_out, err);
+}
+
 enum dr_code dr_cli_subject_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_subject_map *map[FILES_MAX] = {0};
     struct dr_draft_source source[FILES_MAX] = {0};
-    struct dr_coverage_query query = {.map = map, .source = source};
     if (dr_args_nth(c->args, "map", FILES_MAX) != NULL ||
         dr_args_nth(c->args, "url", FILES_MAX) != NULL) {
         return dr_fail(err, DR_USAGE, "--map and --url may each be given %d times", FILES_MAX);
     }
-    enum dr_code rc = DR_OK;
-    c->place = DR_AT_NOTHING;
-    for (uint32_t i = 0; rc == DR_OK && (i == 0 || dr_args_nth(c->args, "map", i) != NULL); i++) {
-        rc = dr_subject_map_load(dr_args_nth(c->args, "map", i), &map[query.map_count++], err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && dr_args_nth(c->args, "url", i) != NULL; i++) {
-        source[i].url = dr_strdup(dr_args_nth(c->args, "url", i));
-        source[query.source_count++].database = dr_args_text(c->args, "database", NULL);
-    }
-    if (rc == DR_OK) {
-        rc = put_findings(c, &query, exit_out, err);
-    }
+    const enum dr_code rc = check_maps(c, map, source, exit_out, err);
     for (size_t i = 0; i < FILES_MAX; i++) {
         dr_subject_map_destroy(map[i]);
         dr_text_wipe((char *)source[i].url);

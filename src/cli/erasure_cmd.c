@@ -171,9 +171,8 @@ enum dr_code dr_cli_finalize_due(struct dr_cli *c, json_t *list, struct dr_err *
     DR_TRY(rc);
     if (x.failure.code != DR_OK) {
         *err = x.failure;
-        DR_TRY(err->code);
     }
-    return DR_OK;
+    return x.failure.code;
 }
 
 static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *err)
@@ -205,16 +204,10 @@ enum dr_code dr_cli_subject_finalize(struct dr_cli *c, int *exit_out, struct dr_
         return dr_fail(err, DR_USAGE,
                        "drover subject finalize needs the number of an operation or --due");
     }
-    json_t *list = json_array();
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
-        rc = is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err);
-    }
-    if (rc != DR_OK) {
-        json_decref(list);
-        return rc;
-    }
-    return put_list(c, list, "no erasure can become final now", err);
+    DR_AUTO(json) json_t *list = json_array();
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(is_due ? dr_cli_finalize_due(c, list, err) : finalize_one(c, list, err));
+    return put_list(c, json_incref(list), "no erasure can become final now", err);
 }
 
 /* ---- replay ---- */
@@ -234,17 +227,14 @@ static enum dr_code add_map(const char *path, json_t **job, struct dr_err *err)
 enum dr_code dr_cli_subject_replay(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *path = dr_args_text(c->args, "map", NULL);
+    DR_AUTO(json)
     json_t *job = json_pack("{s:s, s:b}", "kind", dr_subject_service()->kind->name, "replay", true);
-    enum dr_code rc = dr_cli_add_options(c, job, err);
-    if (rc == DR_OK && path != NULL) {
-        rc = add_map(path, &job, err);
+    DR_TRY(dr_cli_add_options(c, job, err));
+    if (path != NULL) {
+        DR_TRY(add_map(path, &job, err));
     }
-    if (rc == DR_OK && c->server == NULL) {
-        rc = dr_cli_queue(c, true, err);
-    }
-    if (rc != DR_OK) {
-        json_decref(job);
-        return rc;
+    if (c->server == NULL) {
+        DR_TRY(dr_cli_queue(c, true, err));
     }
     return dr_cli_run_job(c, job, "job", exit_out, err);
 }
@@ -284,13 +274,9 @@ enum dr_code dr_cli_subject_import(struct dr_cli *c, int *exit_out, struct dr_er
     size_t bytes = 0;
     uint64_t added = 0;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_file_load(c->word[0], BACKUP_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse_saved(c->word[0], text, bytes, BACKUP_BYTES_MAX, &all, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, false, err);
-    }
+    DR_TRY(dr_file_load(c->word[0], BACKUP_BYTES_MAX, &text, &bytes, err));
+    DR_TRY(dr_json_parse_saved(c->word[0], text, bytes, BACKUP_BYTES_MAX, &all, err));
+    enum dr_code rc = dr_cli_queue(c, false, err);
     if (rc == DR_OK) {
         rc = dr_erasure_import(c->queue, all, &added, err);
     }

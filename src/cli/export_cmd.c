@@ -159,17 +159,13 @@ static enum dr_code write_export(struct job *job, struct dr_export *x, struct si
         }
         sink->rows = dr_export_count(x);
         DR_TRY(rc);
-        if (bytes > 0) {
-            rc = at_output(job, write_piece(sink, data, bytes, err));
-            dr_fault_mark("export.piece");
-        }
-        DR_TRY(rc);
         if (bytes == 0) {
             warn_of_missing_key(job, dr_rows_missing_key(job->archive.rows));
-        }
-        if (bytes == 0) {
             return DR_OK;
         }
+        rc = at_output(job, write_piece(sink, data, bytes, err));
+        dr_fault_mark("export.piece");
+        DR_TRY(rc);
     }
 }
 
@@ -229,16 +225,21 @@ static const char *name_in_bucket(const struct job *job, const char *url)
 static enum dr_code write_object(struct job *job, struct dr_export *x, struct sink *sink,
                                  struct dr_err *err)
 {
-    enum dr_code rc =
-        dr_s3_upload_create(job->bucket, name_in_bucket(job, sink->name), &sink->upload, err);
-    if (rc == DR_OK) {
-        rc = fill_file(job, x, sink, err);
-    }
+    DR_TRY(dr_s3_upload_create(job->bucket, name_in_bucket(job, sink->name), &sink->upload, err));
+    enum dr_code rc = fill_file(job, x, sink, err);
     if (rc == DR_OK) {
         rc = dr_s3_upload_finish(sink->upload, err);
     }
     dr_s3_upload_destroy(sink->upload);
     return rc;
+}
+
+static enum dr_code fill_and_name(struct job *job, struct dr_export *x, struct sink *sink,
+                                  const char *partial, struct dr_err *err)
+{
+    DR_TRY(fill_file(job, x, sink, err));
+    DR_TRY(at_output(job, dr_file_sync(sink->fd, sink->name, err)));
+    return at_output(job, rename_to_new(partial, sink->name, err));
 }
 
 /* The file gets its name only when it is complete and synced. */
@@ -257,13 +258,7 @@ static enum dr_code write_file(struct job *job, struct dr_export *x, struct sink
     if (sink->fd < 0) {
         return at_output(job, dr_fail_errno(err, errno, "create", sink->name));
     }
-    enum dr_code rc = fill_file(job, x, sink, err);
-    if (rc == DR_OK) {
-        rc = at_output(job, dr_file_sync(sink->fd, sink->name, err));
-    }
-    if (rc == DR_OK) {
-        rc = at_output(job, rename_to_new(partial, sink->name, err));
-    }
+    const enum dr_code rc = fill_and_name(job, x, sink, partial, err);
     (void)close(sink->fd);
     (void)unlink(partial);
     DR_TRY(rc);
@@ -294,15 +289,12 @@ static enum dr_code export_table(struct job *job, const json_t *file, const char
     struct dr_export *x = NULL;
     char rows[32];
     char bytes[32];
-    enum dr_code rc = DR_OK;
     if (job->c->server == NULL) {
         query.table =
             dr_rows_table_at(job->archive.rows, (uint32_t)dr_json_get_integer(file, "index"));
-        rc = dr_export_open(job->archive.rows, &query, &job->options, &x, err);
+        DR_TRY(dr_export_open(job->archive.rows, &query, &job->options, &x, err));
     }
-    if (rc == DR_OK) {
-        rc = write_file(job, x, &sink, err);
-    }
+    const enum dr_code rc = write_file(job, x, &sink, err);
     dr_export_close(x);
     DR_TRY(rc);
     job->rows += sink.rows;
@@ -397,17 +389,14 @@ static enum dr_code list_files(struct job *job, struct dr_err *err)
 {
     struct dr_rows *rows = job->archive.rows;
     DR_AUTO(str) struct dr_str name = {0};
-    enum dr_code rc =
-        job->folder != NULL && dr_remote_is_url(job->folder) ? name_operation(job, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_rows_select(rows, &job->query, err);
+    if (job->folder != NULL && dr_remote_is_url(job->folder)) {
+        DR_TRY(name_operation(job, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_export_companions(rows, &job->query, &job->options, &job->companions, err);
-    }
+    DR_TRY(dr_rows_select(rows, &job->query, err));
+    DR_TRY(dr_export_companions(rows, &job->query, &job->options, &job->companions, err));
     job->tables = json_array();
     job->is_empty = dr_rows_table_count(rows) == 0;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         if (dr_export_has_table(&job->query, table)) {
             dr_str_clear(&name);
@@ -416,8 +405,7 @@ static enum dr_code list_files(struct job *job, struct dr_err *err)
                                                  table->shown, "name", dr_str_text(&name)));
         }
     }
-    const bool has_failed = job->tables == NULL;
-    return rc == DR_OK && has_failed ? dr_fail_text(err) : rc;
+    return job->tables == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* A daemon writes no file. It tells its client which ones to fetch. */
@@ -460,10 +448,8 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
     DR_AUTO(json) json_t *body = NULL;
     DR_AUTO(json) json_t *output = NULL;
     int exit_code = 0;
-    enum dr_code rc = dr_cli_call_body(job->c, &body, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_call(job->c, body, &output, &exit_code, err);
-    }
+    DR_TRY(dr_cli_call_body(job->c, &body, err));
+    DR_TRY(dr_cli_call(job->c, body, &output, &exit_code, err));
     const json_t *list = json_object_get(output, "export");
     job->tables = json_incref(json_object_get(list, "tables"));
     job->companions = json_incref(json_object_get(list, "companions"));
@@ -471,7 +457,7 @@ static enum dr_code fetch_list(struct job *job, struct dr_err *err)
     (void)json_array_extend(job->warnings, json_object_get(list, "warnings"));
     dr_copy_text(job->day, sizeof job->day, dr_json_get_string(list, "day"));
     dr_copy_text(job->operation, sizeof job->operation, dr_json_get_string(list, "operation"));
-    return rc == DR_OK ? check_names(job, err) : rc;
+    return check_names(job, err);
 }
 
 static enum dr_code export_to_folder(struct job *job, struct dr_err *err)
@@ -520,6 +506,23 @@ static enum dr_code check_options(const struct job *job, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code run_job(struct job *job, struct dr_err *err)
+{
+    struct dr_cli *c = job->c;
+    DR_TRY(check_options(job, err));
+    if (c->server != NULL) {
+        dr_cli_read_look(c, &job->archive);
+    } else {
+        DR_TRY(dr_cli_open_rows(c, &job->archive, err));
+        DR_TRY(dr_look_query(job->archive.rows, &job->archive.look, &job->query, err));
+    }
+    if (c->served != NULL) {
+        return list_for_client(job, err);
+    }
+    DR_TRY(job->folder == NULL ? export_to_output(job, err) : export_to_folder(job, err));
+    return dr_cli_report_gaps(gaps_of(job), err);
+}
+
 enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     const char *output = dr_args_text(c->args, "output", "-");
@@ -532,30 +535,7 @@ enum dr_code dr_cli_archive_export(struct dr_cli *c, int *exit_out, struct dr_er
                       .files = json_array(),
                       .warnings = json_array(),
                       .gaps = json_array()};
-    enum dr_code rc = check_options(&job, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    if (c->server != NULL) {
-        dr_cli_read_look(c, &job.archive);
-    } else {
-        rc = dr_cli_open_rows(c, &job.archive, err);
-    }
-    if (rc == DR_OK && c->server == NULL) {
-        rc = dr_look_query(job.archive.rows, &job.archive.look, &job.query, err);
-    }
-    if (rc != DR_OK) {
-        goto out;
-    }
-    if (c->served != NULL) {
-        rc = list_for_client(&job, err);
-        goto out;
-    }
-    rc = job.folder == NULL ? export_to_output(&job, err) : export_to_folder(&job, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_report_gaps(gaps_of(&job), err);
-    }
-out:
+    const enum dr_code rc = run_job(&job, err);
     dr_s3_destroy(job.bucket);
     dr_look_query_fini(&job.query);
     dr_cli_close_rows(&job.archive);

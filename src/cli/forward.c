@@ -139,13 +139,11 @@ static enum dr_code call_and_ask(struct dr_cli *c, json_t *body, json_t **output
     if (target == NULL) {
         return rc;
     }
-    rc = dr_cli_answer_question(c, *output_out, err);
-    if (rc == DR_OK) {
-        rc = dr_json_set(body, "confirmed", json_incref(target), err);
-    }
+    DR_TRY(dr_cli_answer_question(c, *output_out, err));
+    DR_TRY(dr_json_set(body, "confirmed", json_incref(target), err));
     json_decref(*output_out);
     *output_out = NULL;
-    return rc == DR_OK ? dr_cli_call(c, body, output_out, exit_out, err) : rc;
+    return dr_cli_call(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out,
@@ -154,19 +152,15 @@ enum dr_code dr_cli_forward(struct dr_cli *c, bool *is_moving_out, int *exit_out
     DR_AUTO(json) json_t *body = NULL;
     DR_AUTO(json) json_t *output = NULL;
     DR_AUTO(json) json_t *op = NULL;
-    enum dr_code rc = dr_cli_call_body(c, &body, err);
-    if (rc == DR_OK) {
-        rc = call_and_ask(c, body, &output, exit_out, err);
-    }
-    const int64_t op_id = (int64_t)dr_json_get_count(output, "follow");
-    if (rc == DR_OK && op_id != 0) {
-        rc = dr_cli_follow_there(c, op_id, !dr_command_is(c->command, "watch"), &op, err);
-    }
-    if (rc == DR_OK && op_id != 0) {
-        rc = dr_cli_call_about(c, body, "ended", op_id, exit_out, err);
-    }
+    DR_TRY(dr_cli_call_body(c, &body, err));
+    DR_TRY(call_and_ask(c, body, &output, exit_out, err));
     if (is_moving_out != NULL) {
         *is_moving_out = dr_json_get_flag(output, "moving");
     }
-    return rc;
+    const int64_t op_id = (int64_t)dr_json_get_count(output, "follow");
+    if (op_id == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_cli_follow_there(c, op_id, !dr_command_is(c->command, "watch"), &op, err));
+    return dr_cli_call_about(c, body, "ended", op_id, exit_out, err);
 }

@@ -28,14 +28,14 @@ static const struct dr_context *context_of(struct dr_cli *c)
 
 static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, struct dr_err *err)
 {
-    json_t *done = NULL;
+    DR_AUTO(json) json_t *done = NULL;
     size_t i;
     json_t *one;
     DR_TRY(dr_cli_own(c, err));
     DR_TRY(dr_cli_open_catalog(c, false, err));
     DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, &done, err));
     if (c->is_json) {
-        return dr_cli_put_json(done, err);
+        return dr_cli_put_json(json_incref(done), err);
     }
     json_array_foreach(json_object_get(done, "actions_taken"), i, one)
     {
@@ -51,7 +51,6 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
         (void)printf("needs a person: %s: %s\n", dr_json_get_text(one, "what"),
                      dr_json_get_text(one, "why"));
     }
-    json_decref(done);
     return DR_OK;
 }
 
@@ -70,11 +69,10 @@ static enum dr_code accept_restore(struct dr_cli *c, struct dr_err *err)
 {
     char erasures[DR_ERR_BYTES];
     DR_TRY(dr_queue_policy_fact(c->queue, DR_FACT_LOST_ERASURES, erasures, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || erasures[0] == '\0' ||
-        (rc = dr_cli_need(c, DR_ROLE_ADMIN, "accepting a restored state", err)) != DR_OK) {
-        return rc;
+    if (erasures[0] == '\0') {
+        return DR_OK;
     }
+    DR_TRY(dr_cli_need(c, DR_ROLE_ADMIN, "accepting a restored state", err));
     return dr_queue_accept_restore(c->queue, c->who, err);
 }
 
@@ -90,28 +88,24 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
         DR_TRY(accept_restore(c, err));
     }
     DR_TRY(dr_health_look(c->queue, context_of(c), &rules, &report, err));
-    if (!recovers || !c->is_json) {
-        if (c->is_json) {
-            DR_TRY(dr_cli_put_json(dr_health_json(&report), err));
-        } else {
-            struct dr_str out;
-            dr_str_init(&out);
-            dr_health_print(&report, &out);
-            dr_cli_put_text(&out);
-        }
+    if (!c->is_json) {
+        struct dr_str out = {0};
+        dr_health_print(&report, &out);
+        dr_cli_put_text(&out);
+    } else if (!recovers) {
+        DR_TRY(dr_cli_put_json(dr_health_json(&report), err));
     }
-    enum dr_code rc = DR_OK;
-    if (recovers) {
-        DR_TRY(recover(c, &report, err));
-        if (has_broken_clusters(&report)) { /* applications may still get errors */
-            dr_health_report_fini(&report);
-            rc = dr_health_look(c->queue, &c->context, &rules, &report, err);
-            *exit_out = has_broken_clusters(&report) ? DR_EXIT_UNHEALTHY : *exit_out;
-        }
-    } else if (!report.is_healthy) {
-        *exit_out = DR_EXIT_UNHEALTHY;
+    if (!recovers) {
+        *exit_out = report.is_healthy ? DR_EXIT_DONE : DR_EXIT_UNHEALTHY;
+        return DR_OK;
     }
-    return rc;
+    DR_TRY(recover(c, &report, err));
+    if (has_broken_clusters(&report)) { /* applications may still get errors */
+        dr_health_report_fini(&report);
+        DR_TRY(dr_health_look(c->queue, &c->context, &rules, &report, err));
+        *exit_out = has_broken_clusters(&report) ? DR_EXIT_UNHEALTHY : *exit_out;
+    }
+    return DR_OK;
 }
 
 /* --- alerts ---------------------------------------------------------------------------------- */
@@ -137,9 +131,9 @@ enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err 
 static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, bool *any_out,
                                struct dr_err *err)
 {
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     *any_out = false;
-    for (int i = 0; list != NULL && i < DR_ALERT_COUNT; i++) {
+    for (int i = 0; i < DR_ALERT_COUNT; i++) {
         const struct dr_alert *a = &alert[i];
         *any_out = *any_out || a->is_firing;
         if (!c->is_json) {
@@ -147,19 +141,13 @@ static enum dr_code put_alerts(struct dr_cli *c, const struct dr_alert *alert, b
             (void)printf("%-8s %-24s %s\n", a->is_firing ? "FIRING" : calm, a->name, a->text);
             continue;
         }
-        if (json_array_append_new(list, json_pack("{s:s,s:b,s:b,s:f,s:f,s:s}", "alert", a->name,
-                                                  "firing", a->is_firing ? 1 : 0, "unknown",
-                                                  a->is_unknown ? 1 : 0, "value", a->value, "limit",
-                                                  a->limit, "text", a->text)) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        DR_TRY(dr_json_add(list,
+                           json_pack("{s:s,s:b,s:b,s:f,s:f,s:s}", "alert", a->name, "firing",
+                                     a->is_firing, "unknown", a->is_unknown, "value", a->value,
+                                     "limit", a->limit, "text", a->text),
+                           err));
     }
-    if (c->is_json || list == NULL) {
-        return dr_cli_put_json(list, err);
-    }
-    json_decref(list);
-    return DR_OK;
+    return c->is_json ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 /* Checks once, sends new and resolved alerts, and prints their state. */
@@ -171,35 +159,23 @@ enum dr_code dr_cli_alerts_check(struct dr_cli *c, int *exit_out, struct dr_err 
     struct dr_alert alert[DR_ALERT_COUNT];
     struct dr_alerter *alerter = NULL;
     bool any = false;
-    enum dr_code rc = rules_of(c, &rules, err);
+    DR_TRY(rules_of(c, &rules, err));
     dr_health_rules_default(&looked);
     looked.is_scheduled = !dr_args_has(c->args, "dry-run");
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, true, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_log(c, DR_LOG_WARN, err);
-    }
-    if (rc == DR_OK) {
-        looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
-        rc = dr_health_look(c->queue, context_of(c), &looked, &report, err);
-    }
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_cli_log(c, DR_LOG_WARN, err));
+    looked.stuck_ms = rules.stuck_ms > 0 ? rules.stuck_ms : looked.stuck_ms;
+    DR_TRY(dr_health_look(c->queue, context_of(c), &looked, &report, err));
     if (c->served == NULL) {
         dr_cli_close_folder(c); /* a hook may run drover */
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_queue(c, true, err);
-    }
-    if (rc == DR_OK && !c->is_dry_run && c->served == NULL) { /* a daemon sends them by itself */
+    DR_TRY(dr_cli_queue(c, true, err));
+    if (!c->is_dry_run && c->served == NULL) { /* a daemon sends them by itself */
         dr_alerter_create(c->queue, &rules, c->log, &alerter);
+        dr_alerter_look(alerter, &report);
     }
-    if (rc == DR_OK) {
-        if (alerter != NULL) {
-            dr_alerter_look(alerter, &report);
-        }
-        dr_alerts_judge(&rules, &report, alert);
-        rc = put_alerts(c, alert, &any, err);
-    }
+    dr_alerts_judge(&rules, &report, alert);
+    const enum dr_code rc = put_alerts(c, alert, &any, err);
     dr_alerter_destroy(alerter);
     DR_TRY(rc);
     if (any) {
@@ -242,29 +218,25 @@ enum dr_code dr_cli_rollbacks(struct dr_cli *c, int *exit_out, struct dr_err *er
 {
     struct dr_op op = {.id = 0};
     DR_AUTO(free) struct dr_rollback_run *run = dr_calloc(RUNS_PAGE, sizeof *run);
-    json_t *list = c->is_json ? json_array() : NULL;
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     uint32_t count = RUNS_PAGE;
     int64_t before = 0;
-    enum dr_code rc = c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err);
-    while (rc == DR_OK && count == RUNS_PAGE) {
-        rc = dr_queue_rollbacks(c->queue, op.id, before, run, RUNS_PAGE, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
+    while (count == RUNS_PAGE) {
+        DR_TRY(dr_queue_rollbacks(c->queue, op.id, before, run, RUNS_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             before = run[i].id;
             if (list == NULL) {
                 print_run(&run[i]);
-            } else if (json_array_append_new(list, run_json(&run[i])) != 0) {
-                rc = dr_fail_text(err);
+            } else {
+                DR_TRY(dr_json_add(list, run_json(&run[i]), err));
             }
         }
-    }
-    if (rc != DR_OK) {
-        json_decref(list);
-        return rc;
     }
     if (list == NULL && before == 0) {
         dr_cli_say(c, "there have been no rollbacks");
     }
-    return list != NULL ? dr_cli_put_json(list, err) : DR_OK;
+    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 /* --- the named parts of cleanup -------------------------------------------------------------- */
@@ -309,30 +281,32 @@ static void print_cleanup(const json_t *j)
     }
 }
 
+static enum dr_code run_cleanup(struct dr_cli *c, uint32_t what, const struct dr_cleanup_ages *ages,
+                                json_t **done_out, struct dr_err *err)
+{
+    DR_TRY(dr_cli_queue(c, true, err));
+    if (!c->is_dry_run) {
+        DR_TRY(dr_cli_own(c, err));
+        DR_TRY(dr_cli_open_catalog(c, true, err)); /* removing needs the catalog, not its files */
+    }
+    return dr_cleanup_run(c->queue, context_of(c), what, ages, c->is_dry_run, c->who, done_out,
+                          err);
+}
+
 enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out,
                                   struct dr_err *err)
 {
     struct dr_cleanup_ages ages;
-    json_t *done = NULL;
+    DR_AUTO(json) json_t *done = NULL;
     uint64_t age_ms = 0;
-    bool is_dry_run = dr_args_has(c->args, "dry-run");
     dr_cleanup_ages_default(&ages);
     if (dr_args_has(c->args, "older-than") &&
         dr_parse_duration_ms(dr_args_text(c->args, "older-than", ""), &age_ms)) {
         ages = (struct dr_cleanup_ages){
             .clusters = age_ms, .groups = age_ms, .queue = age_ms, .state = age_ms};
     }
-    enum dr_code rc = dr_cli_queue(c, true, err);
-    if (rc == DR_OK && !is_dry_run) {
-        rc = dr_cli_own(c, err);
-    }
-    if (rc == DR_OK && !is_dry_run) { /* removing needs the catalog itself, not its files */
-        rc = dr_cli_open_catalog(c, true, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cleanup_run(c->queue, context_of(c), what, &ages, is_dry_run, c->who, &done, err);
-    }
-    if (!is_dry_run) {
+    const enum dr_code rc = run_cleanup(c, what, &ages, &done, err);
+    if (!c->is_dry_run) {
         dr_cli_notify_final(c);
     }
     DR_TRY(rc);
@@ -340,9 +314,8 @@ enum dr_code dr_cli_cleanup_named(struct dr_cli *c, uint32_t what, int *exit_out
         *exit_out = DR_EXIT_UNHEALTHY;
     }
     if (c->is_json) {
-        return dr_cli_put_json(done, err);
+        return dr_cli_put_json(json_incref(done), err);
     }
     print_cleanup(done);
-    json_decref(done);
     return DR_OK;
 }

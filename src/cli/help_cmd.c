@@ -79,13 +79,8 @@ enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_completion(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_str out;
-    dr_str_init(&out);
-    enum dr_code rc = dr_help_completion(c->word[0], &out, err);
-    if (rc != DR_OK) {
-        dr_str_fini(&out);
-        return rc;
-    }
+    DR_AUTO(str) struct dr_str out = {0};
+    DR_TRY(dr_help_completion(c->word[0], &out, err));
     dr_cli_put_text(&out);
     return DR_OK;
 }

@@ -76,13 +76,8 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
         }
         return dr_cli_put_json(j, err);
     }
-    struct dr_str out;
-    dr_str_init(&out);
-    enum dr_code rc = dr_cli_format_plan(c, p->plan, op_id == 0, steps_max, &out, err);
-    if (rc != DR_OK) {
-        dr_str_fini(&out);
-        return rc;
-    }
+    DR_AUTO(str) struct dr_str out = {0};
+    DR_TRY(dr_cli_format_plan(c, p->plan, op_id == 0, steps_max, &out, err));
     if (sample != NULL) {
         print_sample(sample, &out);
     }
@@ -122,33 +117,44 @@ enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p, en
     return dr_job_store(c->queue, p, &put, op_id_out, NULL, &c->place, err);
 }
 
-enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
+static enum dr_code show_prepared(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
 {
-    struct dr_prepared p;
     int64_t op_id = 0;
     uint64_t steps_max = dr_args_u64(c->args, "steps", STEPS_SHOWN_DEFAULT);
     DR_AUTO(json) json_t *sample = NULL;
-    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
-    if (rc == DR_OK) {
-        rc = take_sample(c, &p, &sample, err);
+    DR_TRY(take_sample(c, p, &sample, err));
+    if (dr_args_has(c->args, "save") && !dr_job_is_nothing_due(p)) {
+        DR_TRY(dr_cli_queue(c, false, err));
+        DR_TRY(dr_cli_store_plan(c, p, DR_WISH_HOLD, &op_id, err));
     }
-    if (rc == DR_OK && dr_args_has(c->args, "save") && !dr_job_is_nothing_due(&p)) {
-        rc = dr_cli_queue(c, false, err);
-        if (rc == DR_OK) {
-            rc = dr_cli_store_plan(c, &p, DR_WISH_HOLD, &op_id, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = print_plan(c, &p, op_id, steps_max, sample, err);
-    }
-    if (rc == DR_OK && op_id != 0) {
+    DR_TRY(print_plan(c, p, op_id, steps_max, sample, err));
+    if (op_id != 0) {
         if (!c->is_json) {
             (void)printf("stored as operation %lld\n", (long long)op_id);
         }
         dr_cli_say(c, "it runs only when somebody approves it: drover run %lld", (long long)op_id);
     }
+    return DR_OK;
+}
+
+enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
+{
+    struct dr_prepared p;
+    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
+    if (rc == DR_OK) {
+        rc = show_prepared(c, &p, err);
+    }
     dr_prepared_fini(&p);
     return rc;
+}
+
+static enum dr_code print_and_report(struct dr_cli *c, const struct dr_prepared *p,
+                                     dr_mono_ms begin, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *sample = NULL;
+    DR_TRY(take_sample(c, p, &sample, err));
+    DR_TRY(print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, sample, err));
+    return dr_cli_report_plan(c, p->plan, (uint64_t)(dr_mono_now() - begin), err);
 }
 
 static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, dr_mono_ms begin,
@@ -159,15 +165,7 @@ static enum dr_code show_dry_run(struct dr_cli *c, const struct dr_prepared *p, 
     if (dr_cli_log(c, DR_LOG_WARN, &ignored) == DR_OK) {
         dr_cli_log_begin(c, p->request->kind->name, dr_request_target(p->request), 0);
     }
-    json_t *sample = NULL;
-    enum dr_code rc = take_sample(c, p, &sample, err);
-    if (rc == DR_OK) {
-        rc = print_plan(c, p, 0, STEPS_SHOWN_DEFAULT, sample, err);
-    }
-    json_decref(sample);
-    if (rc == DR_OK) {
-        rc = dr_cli_report_plan(c, p->plan, (uint64_t)(dr_mono_now() - begin), err);
-    }
+    const enum dr_code rc = print_and_report(c, p, begin, err);
     dr_cli_log_end(c, 0, rc == DR_OK ? "planned" : "failed", begin);
     return rc;
 }

@@ -14,7 +14,7 @@ DR_MUST enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t 
                                      struct dr_err *err);
 
 /* --- job_plan.c --- */
-/* Parses and plans with this call's configuration and place. Takes the reference to `job`. */
+/* Parses and plans with this call's configuration and place. */
 DR_MUST enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
                                     struct dr_prepared *out, struct dr_err *err);
 /* Somebody who asks for a sample does not expect a deletion. */
@@ -23,10 +23,9 @@ DR_MUST enum dr_code dr_cli_check_sample(const struct dr_cli *c, bool is_plan_on
 /* Store the plan in the open queue. */
 DR_MUST enum dr_code dr_cli_store_plan(struct dr_cli *c, const struct dr_prepared *p,
                                        enum dr_wish wish, int64_t *op_id_out, struct dr_err *err);
-/* Takes `job`. */
 DR_MUST enum dr_code dr_cli_show_plan(struct dr_cli *c, json_t *job, const char *name,
                                       struct dr_err *err);
-/* --dry-run and --rehearse, which store no operation. Takes `job`. */
+/* --dry-run and --rehearse, which store no operation. */
 DR_MUST enum dr_code dr_cli_try_job(struct dr_cli *c, json_t *job, const char *name, int *exit_out,
                                     struct dr_err *err);
 

@@ -46,9 +46,9 @@ enum dr_code dr_cli_add_options(const struct dr_cli *c, json_t *job, struct dr_e
 enum dr_code dr_cli_tuning_options(const struct dr_cli *c, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = json_object();
-    enum dr_code rc = dr_cli_add_options(c, job, err);
-    *out = rc == DR_OK ? json_incref(json_object_get(job, "tuning")) : NULL;
-    return rc;
+    DR_TRY(dr_cli_add_options(c, job, err));
+    *out = json_incref(json_object_get(job, "tuning"));
+    return DR_OK;
 }
 
 bool dr_cli_needs_catalog(const json_t *job)
@@ -60,29 +60,23 @@ bool dr_cli_needs_catalog(const json_t *job)
 
 enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, struct dr_err *err)
 {
-    *out = NULL;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_schema_load(DR_SCHEMA_JOB, path, &c->job_file, err);
-    if (rc == DR_OK) {
-        *out = json_incref(dr_yaml_root(c->job_file));
-    }
+    const enum dr_code rc = dr_schema_load(DR_SCHEMA_JOB, path, &c->job_file, err);
     /* A missing or unreadable job file is an input error, not a missing operation or an unreachable
      * store. */
     if (rc == DR_NOT_FOUND) {
-        rc = dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
-    } else if (rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO) {
-        rc = DR_INPUT;
+        return dr_fail(err, DR_INPUT, "%s: there is no such job file", path);
     }
-    if (rc == DR_OK && json_is_object(*out)) {
-        rc = dr_args_u64(c->args, "max-items", 0) > INT64_MAX
-                 ? dr_fail(err, DR_USAGE, "--max-items is too large")
-                 : dr_cli_add_options(c, *out, err);
+    DR_TRY(rc == DR_DENIED || rc == DR_READONLY || rc == DR_IO ? DR_INPUT : rc);
+    json_t *job = dr_yaml_root(c->job_file);
+    if (json_is_object(job)) {
+        if (dr_args_u64(c->args, "max-items", 0) > INT64_MAX) {
+            return dr_fail(err, DR_USAGE, "--max-items is too large");
+        }
+        DR_TRY(dr_cli_add_options(c, job, err));
     }
-    if (rc != DR_OK) {
-        json_decref(*out);
-        *out = NULL;
-    }
-    return rc;
+    *out = json_incref(job);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
@@ -90,7 +84,7 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
 {
     char text[WARNING_BYTES];
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_job_parse(&c->config.rules, job, name, out, err);
+    enum dr_code rc = dr_job_parse(&c->config.rules, json_incref(job), name, out, err);
     if (rc == DR_INPUT) {
         dr_yaml_locate(c->job_file, NULL, name, err);
     }

@@ -91,7 +91,7 @@ enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, 
     if (*op_id_out != 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_cli_prepare(c, json_incref(job), name, &p, err);
+    enum dr_code rc = dr_cli_prepare(c, job, name, &p, err);
     if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
         DR_AUTO(json) json_t *result = dr_job_nothing_due_json(&p);
         rc = end_with_nothing_due(c, result, begin, err);
@@ -106,19 +106,15 @@ enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *n
                                     struct dr_err *err)
 {
     const bool is_plan = dr_command_is(c->command, "plan");
-    enum dr_code rc = dr_cli_check_sample(c, is_plan || c->is_dry_run, err);
-    if (rc == DR_OK && is_plan) {
+    DR_TRY(dr_cli_check_sample(c, is_plan || c->is_dry_run, err));
+    if (is_plan) {
         return dr_cli_show_plan(c, job, name, err);
     }
-    if (rc == DR_OK && c->is_dry_run) {
+    if (c->is_dry_run) {
         return dr_cli_try_job(c, job, name, exit_out, err);
     }
     /* It never passes the question: jobs are submitted with POST /operations, which checks more. */
     c->is_yes = false;
     c->served->confirmed = NULL;
-    if (rc == DR_OK) {
-        rc = dr_cli_store_here(c, job, name, false, &c->served->follow_id, err);
-    }
-    json_decref(job);
-    return rc;
+    return dr_cli_store_here(c, job, name, false, &c->served->follow_id, err);
 }

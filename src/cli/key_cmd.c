@@ -171,10 +171,11 @@ enum dr_code dr_cli_key_create(struct dr_cli *c, int *exit_out, struct dr_err *e
     if (path != NULL && (path[0] == '\0' || strcmp(path, "-") == 0 || strcmp(path, "none") == 0)) {
         return dr_fail(err, DR_USAGE, "drover key create needs the path of a new file");
     }
-    enum dr_code rc = path == NULL ? choose_path(chosen, err) : DR_OK;
+    if (path == NULL) {
+        DR_TRY(choose_path(chosen, err));
+    }
     path = path == NULL ? chosen : path;
     const bool is_noted = !is_recovery && (note == NULL || access(noted("key_file"), F_OK) != 0);
-    DR_TRY(rc);
     c->place = DR_AT_DATA;
     DR_TRY(dr_key_file_create(path, &key, err));
     path = realpath(path, full) != NULL ? full : path;
@@ -257,23 +258,20 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
     DR_AUTO(json) json_t *counts = NULL;
     DR_AUTO(json) json_t *rows = json_array();
     struct dr_err why = {0};
-    enum dr_code rc = open_queue_if_any(c, err);
-    if (rc == DR_OK && c->queue != NULL) {
-        rc = dr_custody_count_keys(c->queue, &counts, err);
+    DR_TRY(open_queue_if_any(c, err));
+    if (c->queue != NULL) {
+        DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
     }
-    if (rc == DR_OK && dr_keyring_settings().key_file != NULL &&
-        add_own_rows(&rows, counts, &why) != DR_OK) {
+    if (dr_keyring_settings().key_file != NULL && add_own_rows(&rows, counts, &why) != DR_OK) {
         (void)fprintf(stderr, "drover: warning: %s\n", why.msg);
     }
     while (rows != NULL && json_object_size(counts) > 0) {
         add_row(&rows, counts, json_object_iter_key(json_object_iter(counts)), NULL, "other");
     }
-    DR_TRY(rc);
     if (c->is_json || rows == NULL) {
-        DR_TRY(dr_cli_put_json(json_incref(rows), err));
-    } else {
-        print_rows(c, rows);
+        return dr_cli_put_json(json_incref(rows), err);
     }
+    print_rows(c, rows);
     return DR_OK;
 }
 
@@ -315,11 +313,10 @@ enum dr_code dr_cli_key_rotate(struct dr_cli *c, int *exit_out, struct dr_err *e
     struct dr_public_keys old;
     struct dr_public_key key;
     DR_AUTO(json) json_t *removed = json_array();
-    enum dr_code rc = dr_keyring_own(&old, err);
+    DR_TRY(dr_keyring_own(&old, err));
     for (size_t i = 0; i < old.count; i++) {
         dr_json_push(&removed, json_string(old.at[i].id));
     }
-    DR_TRY(rc);
     if (removed == NULL) {
         return dr_fail_text(err);
     }
@@ -354,20 +351,20 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
     if (dr_args_has(c->args, "revoke")) {
         DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
     }
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && (id = dr_args_nth(c->args, "revoke", i)) != NULL; i++) {
+    for (uint32_t i = 0; (id = dr_args_nth(c->args, "revoke", i)) != NULL; i++) {
         if (dr_public_keys_have(added, id)) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "--revoke: the key %s is in use; rotate it, or take it out of "
-                         "encryption.recipients first",
-                         id);
+            return dr_fail(err, DR_REFUSED,
+                           "--revoke: the key %s is in use; rotate it, or take it out of "
+                           "encryption.recipients first",
+                           id);
         } else if (json_object_get(counts, id) == NULL) {
-            rc = dr_fail(err, DR_NOT_FOUND,
-                         "--revoke: no archive has a key with that id; drover key list shows them");
+            return dr_fail(
+                err, DR_NOT_FOUND,
+                "--revoke: no archive has a key with that id; drover key list shows them");
         }
         dr_json_push(ids, json_string(id));
     }
-    return rc == DR_OK && *ids == NULL ? dr_fail_text(err) : rc;
+    return *ids == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_cli_key_reseal(struct dr_cli *c, int *exit_out, struct dr_err *err)

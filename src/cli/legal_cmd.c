@@ -61,7 +61,7 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
     return DR_OK;
 }
 
-static enum dr_code print_added(struct dr_cli *c, const json_t *record)
+static void print_added(struct dr_cli *c, const json_t *record)
 {
     const json_t *warnings = json_object_get(record, "warnings");
     struct dr_str out = {0};
@@ -74,7 +74,6 @@ static enum dr_code print_added(struct dr_cli *c, const json_t *record)
     dr_print_cell(&out, dr_json_get_text(record, "selection_text"), 0, false);
     dr_str_addc(&out, '\n');
     dr_cli_put_text(&out);
-    return DR_OK;
 }
 
 static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
@@ -102,11 +101,14 @@ enum dr_code dr_cli_legal_add(struct dr_cli *c, int *exit_out, struct dr_err *er
     DR_TRY(open_state(c, err));
     c->place = DR_AT_STORE;
     DR_TRY(dr_legal_hold_add(c->queue, request, c->who, &record, err));
-    enum dr_code rc =
-        c->is_json ? dr_cli_put_json(json_incref(record), err) : print_added(c, record);
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_incref(record), err));
+    } else {
+        print_added(c, record);
+    }
     (void)fflush(stdout);
     dr_cli_say(c, "it is kept in %s", dr_queue_place(c->queue));
-    return rc;
+    return DR_OK;
 }
 
 static void add_event(const json_t *record, const char *what, const char *by, const char *at,

@@ -79,7 +79,7 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
     char path[DR_REPOSITORY_PATH_BYTES];
     struct dr_err ignored = {0};
     struct dr_op op;
-    enum dr_code rc = dr_cli_op(c, &op, err);
+    const enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
         r->about = dr_look_about(c->queue, &op);
         c->place = DR_AT_NOTHING;
@@ -206,7 +206,7 @@ static void put_head(struct showing *s)
     dr_cli_put_text(&out);
 }
 
-static enum dr_code put_page(struct showing *s, const json_t *rows)
+static void put_page(struct showing *s, const json_t *rows)
 {
     struct dr_str out = {0};
     if (!s->is_begun) {
@@ -222,25 +222,21 @@ static enum dr_code put_page(struct showing *s, const json_t *rows)
     }
     s->shown += json_array_size(rows);
     s->left -= json_array_size(rows);
-    return DR_OK;
 }
 
 static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr_err *err)
 {
     DR_AUTO(json) json_t *page = NULL;
-    enum dr_code rc = DR_OK;
     do {
         DR_AUTO(json) json_t *last = page;
         look.limit = s->left;
         look.wants_text = true;
-        rc = dr_look_rows(s->source->rows, &look, &page, err);
-        if (rc == DR_OK) {
-            rc = put_page(s, json_object_get(page, "rows"));
-        }
+        DR_TRY(dr_look_rows(s->source->rows, &look, &page, err));
+        put_page(s, json_object_get(page, "rows"));
         look.after = dr_json_get_text(page, "next");
-    } while (rc == DR_OK && look.after != NULL && s->left > 0 && ferror(stdout) == 0);
+    } while (look.after != NULL && s->left > 0 && ferror(stdout) == 0);
     s->has_more = look.after != NULL;
-    return rc;
+    return DR_OK;
 }
 
 /* Table by table, so that parents come first. */
@@ -283,21 +279,20 @@ static enum dr_code put_end(const struct showing *s, struct dr_err *err)
     return dr_cli_report_gaps(gaps, err);
 }
 
+static enum dr_code show(struct showing *s, struct dr_err *err)
+{
+    DR_TRY(dr_cli_open_rows(s->c, s->source, err));
+    DR_TRY(dr_look_tables(s->source->rows, &s->tables, err));
+    DR_TRY(show_rows(s, err));
+    return put_end(s, err);
+}
+
 enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_cli_rows source;
     const uint64_t limit = dr_args_u64(c->args, "limit", ROWS_SHOWN_DEFAULT);
     struct showing s = {.c = c, .source = &source, .left = limit == 0 ? UINT64_MAX : limit};
-    enum dr_code rc = dr_cli_open_rows(c, &source, err);
-    if (rc == DR_OK) {
-        rc = dr_look_tables(source.rows, &s.tables, err);
-    }
-    if (rc == DR_OK) {
-        rc = show_rows(&s, err);
-    }
-    if (rc == DR_OK) {
-        rc = put_end(&s, err);
-    }
+    const enum dr_code rc = show(&s, err);
     json_decref(s.tables);
     dr_cli_close_rows(&source);
     return rc;
@@ -355,46 +350,42 @@ static void print_hits(const json_t *result)
 static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out,
                            struct dr_err *err)
 {
-    enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
-    if (rc == DR_OK) {
+    const enum dr_code rc = c->word_count > 0 ? DR_NOT_FOUND : dr_cli_queue(c, true, err);
+    if (rc != DR_NOT_FOUND) {
+        DR_TRY(rc);
         c->place = DR_AT_NOTHING;
         DR_TRY(dr_look_find(c->queue, &r->look, out, err));
         return dr_cli_audit_search(c, json_object_get(*out, "found"), err);
     }
-    if (rc == DR_NOT_FOUND) {
-        c->place = DR_AT_NOTHING;
-        dr_err_clear(err);
-        const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
-        rc = dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err);
-    }
-    DR_TRY(rc);
+    c->place = DR_AT_NOTHING;
+    dr_err_clear(err);
+    const char *own = c->context.archive_url != NULL ? c->context.archive_url : c->data_dir;
+    DR_TRY(dr_bare_archives_find(c->word_count > 0 ? c->word[0] : own, &r->bare, err));
     DR_TRY(try_queue(c, err));
     return dr_look_find_bare(c->queue, &r->bare, &r->look, out, err);
+}
+
+static enum dr_code find(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *result = NULL;
+    r->look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
+    if (r->look.key_count == 0 && r->look.filter == NULL) {
+        return dr_fail(err, DR_USAGE, "drover archive find needs --key or --filter");
+    }
+    DR_TRY(search(c, r, &result, err));
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_incref(result), err));
+    } else {
+        print_hits(result);
+    }
+    return dr_cli_report_gaps(json_incref(json_object_get(result, "gaps")), err);
 }
 
 enum dr_code dr_cli_archive_find(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_cli_rows r;
-    DR_AUTO(json) json_t *result = NULL;
     dr_cli_read_look(c, &r);
-    enum dr_code rc = DR_OK;
-    r.look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
-    if (r.look.key_count == 0 && r.look.filter == NULL) {
-        rc = dr_fail(err, DR_USAGE, "drover archive find needs --key or --filter");
-    }
-    if (rc == DR_OK) {
-        rc = search(c, &r, &result, err);
-    }
-    if (rc == DR_OK) {
-        if (c->is_json) {
-            rc = dr_cli_put_json(json_incref(result), err);
-        } else {
-            print_hits(result);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_report_gaps(json_incref(json_object_get(result, "gaps")), err);
-    }
+    const enum dr_code rc = find(c, &r, err);
     dr_cli_close_rows(&r);
     return rc;
 }

@@ -31,30 +31,24 @@ static enum dr_code add_lines(const char *text, json_t *list, struct dr_err *err
 
 enum dr_code dr_cli_read_names(json_t *list, struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     enum dr_code rc = dr_text_load("-", INPUT_BYTES_MAX, &text, err);
     if (rc != DR_OK) {
         return rc == DR_NOMEM ? rc : DR_INPUT;
     }
-    rc = add_lines(text, list, err);
-    dr_free(text);
-    return rc;
+    return add_lines(text, list, err);
 }
 
 enum dr_code dr_cli_ids(const struct dr_cli *c, json_t **out, struct dr_err *err)
 {
-    *out = json_array();
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 1; rc == DR_OK && i < c->word_count; i++) {
+    DR_AUTO(json) json_t *ids = json_array();
+    for (uint32_t i = 1; i < c->word_count; i++) {
         if (c->word[i] == c->args->stdin_dash) {
-            rc = dr_cli_read_names(*out, err);
-        } else if (json_array_append_new(*out, json_string(c->word[i])) != 0) {
-            rc = dr_fail(err, DR_USAGE, "id number %u is not valid UTF-8", i);
+            DR_TRY(dr_cli_read_names(ids, err));
+        } else if (json_array_append_new(ids, json_string(c->word[i])) != 0) {
+            return dr_fail(err, DR_USAGE, "id number %u is not valid UTF-8", i);
         }
     }
-    if (rc != DR_OK) {
-        json_decref(*out);
-        *out = NULL;
-    }
-    return rc;
+    *out = json_incref(ids);
+    return DR_OK;
 }

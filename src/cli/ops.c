@@ -11,19 +11,16 @@ enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 25
 enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_str out;
+    struct dr_str out = {0};
     char holder[HOLDER_BYTES];
-    enum dr_code rc;
     if (c->word_count == 0) {
-        rc = dr_cli_queue(c, true, err);
-        return rc == DR_OK ? dr_cli_print_ops(c, "", NULL, err) : rc;
+        DR_TRY(dr_cli_queue(c, true, err));
+        return dr_cli_print_ops(c, "", NULL, err);
     }
-    rc = dr_cli_op(c, &op, err);
-    DR_TRY(rc);
+    DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
-    dr_str_init(&out);
     dr_show_op(c->queue, &op, &out);
     dr_cli_put_text(&out);
     /* After a crash, the last owner's steps still appear to be running. */
@@ -120,13 +117,12 @@ static json_t *audit_json(const struct dr_audit *a)
 static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit *page,
                                 json_t *list, struct dr_err *err)
 {
-    enum dr_code rc;
     uint32_t count = 0;
     int64_t after = 0;
     char when[WHEN_BYTES];
     do {
-        rc = dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err);
-        for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+        DR_TRY(dr_queue_audits(c->queue, op_id, after, page, DR_PAGE, &count, err));
+        for (uint32_t i = 0; i < count; i++) {
             const struct dr_audit *a = &page[i];
             after = a->id;
             if (list == NULL) {
@@ -136,41 +132,31 @@ static enum dr_code list_audits(struct dr_cli *c, int64_t op_id, struct dr_audit
                 DR_TRY(dr_json_add(list, audit_json(a), err));
             }
         }
-    } while (rc == DR_OK && count == DR_PAGE);
-    return rc;
+    } while (count == DR_PAGE);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_audit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op = {.id = 0};
-    DR_AUTO(json) json_t *list = NULL;
-    DR_AUTO(free) struct dr_audit *page = NULL;
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
-    page = dr_calloc(DR_PAGE, sizeof *page);
-    list = c->is_json ? json_array() : NULL;
+    DR_AUTO(free) struct dr_audit *page = dr_calloc(DR_PAGE, sizeof *page);
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
     DR_TRY(list_audits(c, op.id, page, list, err));
-    if (list != NULL) {
-        DR_TRY(dr_cli_put_json(json_incref(list), err));
-    }
-    return DR_OK;
+    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 enum dr_code dr_cli_explain(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_str out;
+    DR_AUTO(str) struct dr_str out = {0};
     json_t *j = NULL;
     DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
         DR_TRY(dr_explain_op_json(c->queue, &op, &j, err));
         return dr_cli_put_json(j, err);
     }
-    dr_str_init(&out);
-    enum dr_code rc = dr_explain_op(c->queue, &op, &out, err);
-    if (rc != DR_OK) {
-        dr_str_fini(&out);
-        return rc;
-    }
+    DR_TRY(dr_explain_op(c->queue, &op, &out, err));
     dr_cli_put_text(&out);
     return DR_OK;
 }

@@ -316,20 +316,17 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
             out->word[out->word_count++] = text;
             continue;
         }
-        enum dr_code rc;
         const struct dr_option *own = options_of(arg, out->word, out->word_count);
         const struct dr_option *letter = find_letter(global, own, text);
         if (letter != NULL) {
-            rc = keep_option(out, letter, NULL, err);
+            DR_TRY(keep_option(out, letter, NULL, err));
+        } else if (text[1] != '-') {
+            return dr_fail(err, DR_USAGE,
+                           "unknown option %.40s; options are written --name (see drover help)",
+                           text);
         } else {
-            if (text[1] != '-') {
-                return dr_fail(err, DR_USAGE,
-                               "unknown option %.40s; options are written --name (see drover help)",
-                               text);
-            }
-            rc = take_option(argc, argv, &i, global, own, out, err);
+            DR_TRY(take_option(argc, argv, &i, global, own, out, err));
         }
-        DR_TRY(rc);
     }
     return DR_OK;
 }

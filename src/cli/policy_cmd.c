@@ -85,7 +85,7 @@ static enum dr_code record_draft(const struct dr_policy_set *set, struct dr_cli_
  * that the queue does not know is a draft. */
 static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struct dr_err *err)
 {
-    struct dr_policy_set *set = NULL;
+    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
     struct dr_err why = {0};
     if (c->served != NULL) {
         c->place = DR_AT_DATA;
@@ -108,7 +108,6 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
     } else if (rc == DR_OK && loaded == DR_INPUT) {
         (void)fprintf(stderr, "drover: warning: the policy file is wrong: %s\n", why.msg);
     }
-    dr_policy_set_destroy(set);
     return rc;
 }
 
@@ -117,6 +116,9 @@ enum dr_code dr_cli_policy_look(struct dr_cli *c, struct dr_cli_look *out, struc
     *out = (struct dr_cli_look){0};
     const enum dr_code rc = open_state(c, out, err);
     out->queue = c->queue != NULL ? c->queue : out->draft;
+    if (rc != DR_OK) {
+        dr_cli_policy_look_fini(out);
+    }
     return rc;
 }
 
@@ -137,7 +139,7 @@ void dr_cli_policy_look_fini(struct dr_cli_look *look)
 
 enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_policy_set *set = NULL;
+    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
     DR_AUTO(json) json_t *mistakes = json_array();
     DR_AUTO(json) json_t *names = json_array();
     bool has_guess = false;
@@ -163,7 +165,6 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
         (void)printf("%s: %zu %s, no mistakes\n", set->path, set->count,
                      set->count == 1 ? "policy" : "policies");
     }
-    dr_policy_set_destroy(set);
     return rc;
 }
 
@@ -234,29 +235,25 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
 
 /* --- plan ------------------------------------------------------------------------------------- */
 
-static enum dr_code summarise(struct dr_cli *c, const struct dr_policy *policy,
-                              json_t **summary_out, char **objection_out, struct dr_err *err)
+static enum dr_code plan_policy(struct dr_cli *c, const struct dr_policy *policy,
+                                struct dr_prepared *p, json_t **summary_out, char **objection_out,
+                                struct dr_err *err)
 {
-    struct dr_prepared p = {0};
     json_t *job = NULL;
     c->place = DR_AT_NOTHING;
-    enum dr_code rc = dr_policy_job(policy, &job, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_prepare(&c->config.rules, &c->context, job, true, &p, &c->place, err);
+    DR_TRY(dr_policy_job(policy, &job, err));
+    DR_TRY(dr_policy_prepare(&c->config.rules, &c->context, job, true, p, &c->place, err));
+    DR_TRY(dr_plan_to_json(p->plan, false, summary_out, err));
+    if (c->queue != NULL && !dr_job_is_nothing_due(p)) {
+        DR_TRY(dr_policy_foresee(c->queue, &c->config.rules, &c->context, policy, p, objection_out,
+                                 err));
     }
-    if (rc == DR_OK) {
-        rc = dr_plan_to_json(p.plan, false, summary_out, err);
+    if (c->is_json || c->word_count != 1) {
+        return DR_OK;
     }
-    if (rc == DR_OK && c->queue != NULL && !dr_job_is_nothing_due(&p)) {
-        rc = dr_policy_foresee(c->queue, &c->config.rules, &c->context, policy, &p, objection_out,
-                               err);
-    }
-    if (rc == DR_OK && !c->is_json && c->word_count == 1) {
-        DR_AUTO(str) struct dr_str text = {0};
-        rc = dr_plan_print(p.plan, true, 0, &text, err);
-        (void)printf("%s\n", dr_str_text(&text));
-    }
-    dr_prepared_fini(&p);
+    DR_AUTO(str) struct dr_str text = {0};
+    const enum dr_code rc = dr_plan_print(p->plan, true, 0, &text, err);
+    (void)printf("%s\n", dr_str_text(&text));
     return rc;
 }
 
@@ -267,7 +264,9 @@ static json_t *plan_json(struct dr_cli *c, const struct dr_policy *policy, int *
     json_t *summary = NULL;
     json_t *error = json_null();
     DR_AUTO(free) char *objection = NULL;
-    const enum dr_code rc = summarise(c, policy, &summary, &objection, &why);
+    struct dr_prepared p = {0};
+    const enum dr_code rc = plan_policy(c, policy, &p, &summary, &objection, &why);
+    dr_prepared_fini(&p);
     if (rc != DR_OK) {
         *exit_out = *exit_out != DR_EXIT_DONE ? *exit_out : (int)dr_exit_of(rc, c->place);
         error = json_pack("{s:s, s:o}", "code", dr_code_name(rc), "message",
@@ -308,26 +307,24 @@ enum dr_code dr_cli_policy_plan(struct dr_cli *c, int *exit_out, struct dr_err *
                                                {"CUTOFF", false, 0},
                                                {"OLDEST", false, 0},
                                                {0}};
-    struct dr_policy_set *set = NULL;
-    enum dr_code rc = load_needed(c, NULL, &set, err);
-    for (uint32_t i = 0; rc == DR_OK && i < c->word_count; i++) {
-        rc = dr_policy_find(set, c->word[i]) != NULL ? DR_OK
-                                                     : dr_policy_fail_unknown(c->word[i], err);
+    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
+    DR_TRY(load_needed(c, NULL, &set, err));
+    for (uint32_t i = 0; i < c->word_count; i++) {
+        if (dr_policy_find(set, c->word[i]) == NULL) {
+            return dr_policy_fail_unknown(c->word[i], err);
+        }
     }
-    if (rc == DR_OK && (rc = dr_cli_queue(c, true, err)) == DR_NOT_FOUND) {
-        dr_err_clear(err); /* nothing has run yet */
-        rc = DR_OK;
-    }
-    json_t *list = rc == DR_OK ? json_array() : NULL;
+    const enum dr_code rc = dr_cli_queue(c, true, err);
+    DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc); /* nothing has run yet */
+    dr_err_clear(err);
+    json_t *list = json_array();
     for (size_t i = 0; list != NULL && i < (c->word_count > 0 ? c->word_count : set->count); i++) {
         const struct dr_policy *p =
             c->word_count > 0 ? dr_policy_find(set, c->word[i]) : &set->at[i];
         dr_json_push(&list, plan_json(c, p, exit_out));
     }
-    dr_policy_set_destroy(set);
-    return rc != DR_OK ? rc
-                       : print_answer(c, json_pack("{s:o}", "policies", list), "policies", columns,
-                                      fill_plan, err);
+    return print_answer(c, json_pack("{s:o}", "policies", list), "policies", columns, fill_plan,
+                        err);
 }
 
 /* --- list and runs ---------------------------------------------------------------------------- */
@@ -378,9 +375,9 @@ static void add_measurement(json_t *policy, const json_t *plan)
 /* Replaces what the last runs have found, in the answer only. */
 static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out, struct dr_err *err)
 {
-    struct dr_policy_set *set = NULL;
-    enum dr_code rc = load_needed(c, NULL, &set, err);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
+    DR_TRY(load_needed(c, NULL, &set, err));
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const struct dr_policy *p =
             dr_policy_find(set, dr_json_get_string(json_array_get(list, i), "name"));
         DR_AUTO(json) json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
@@ -392,34 +389,31 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }
     }
-    dr_policy_set_destroy(set);
-    return rc;
+    return DR_OK;
 }
 
 /* Those of a draft that are also in force, with the same text, are shown with their state. */
-static enum dr_code list_policies(struct dr_cli *c, json_t **out, struct dr_err *err)
+static enum dr_code list_policies(struct dr_cli *c, const struct dr_cli_look *look, json_t **out,
+                                  struct dr_err *err)
 {
-    struct dr_cli_look look;
-    enum dr_code rc = dr_cli_policy_look(c, &look, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_list(look.draft != NULL ? look.draft : look.queue, out, err);
+    if (look->draft == NULL) {
+        return dr_policy_list(look->queue, out, err);
     }
+    DR_TRY(dr_policy_list(look->draft, out, err));
     json_t *list = json_object_get(*out, "policies");
-    for (size_t i = 0; look.draft != NULL && rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *drafted = json_array_get(list, i);
         DR_AUTO(json) json_t *real = NULL;
-        rc = dr_policy_show(look.queue, dr_json_get_string(drafted, "name"), &real, err);
-        rc = rc == DR_NOT_FOUND ? DR_OK : rc;
+        const enum dr_code rc =
+            dr_policy_show(look->queue, dr_json_get_string(drafted, "name"), &real, err);
+        DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc);
         if (json_equal(json_object_get(real, "text"), json_object_get(drafted, "text"))) {
             (void)json_array_set(list, i, real);
         }
     }
-    if (rc == DR_OK && look.draft != NULL) {
-        dr_cli_say(c, "note: %s has not run here yet; it is shown, but not recorded",
-                   c->config.policies);
-    }
-    dr_cli_policy_look_fini(&look);
-    return rc;
+    dr_cli_say(c, "note: %s has not run here yet; it is shown, but not recorded",
+               c->config.policies);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -433,19 +427,20 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
                                                {"NEXT RUN", false, 0},
                                                {"ZONE", false, 0},
                                                {0}};
-    json_t *answer = NULL;
-    enum dr_code rc = list_policies(c, &answer, err);
-    if (rc != DR_OK ||
-        (dr_args_has(c->args, "measure") &&
-         (rc = measure(c, json_object_get(answer, "policies"), exit_out, err)) != DR_OK)) {
-        json_decref(answer);
-        return rc;
+    DR_AUTO(json) json_t *answer = NULL;
+    struct dr_cli_look look;
+    DR_TRY(dr_cli_policy_look(c, &look, err));
+    const enum dr_code rc = list_policies(c, &look, &answer, err);
+    dr_cli_policy_look_fini(&look);
+    DR_TRY(rc);
+    if (dr_args_has(c->args, "measure")) {
+        DR_TRY(measure(c, json_object_get(answer, "policies"), exit_out, err));
     }
     const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {
         (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
     }
-    return print_answer(c, answer, "policies", columns, fill_policy, err);
+    return print_answer(c, json_incref(answer), "policies", columns, fill_policy, err);
 }
 
 static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
@@ -484,10 +479,8 @@ enum dr_code dr_cli_policy_runs(struct dr_cli *c, int *exit_out, struct dr_err *
                                                                  : (uint32_t)limit};
     json_t *answer = NULL;
     struct dr_cli_look look;
-    enum dr_code rc = dr_cli_policy_look(c, &look, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_runs(look.queue, &query, &answer, err);
-    }
+    DR_TRY(dr_cli_policy_look(c, &look, err));
+    const enum dr_code rc = dr_policy_runs(look.queue, &query, &answer, err);
     dr_cli_policy_look_fini(&look);
     return rc == DR_OK ? print_answer(c, answer, "runs", columns, fill_run, err) : rc;
 }
@@ -537,14 +530,9 @@ static enum dr_code steer(struct dr_cli *c, enum dr_policy_verb verb, const char
     return DR_OK;
 }
 
-/* Takes `changed`. */
-static enum dr_code conclude(struct dr_cli *c, enum dr_code rc, json_t *changed, struct dr_err *err)
+static enum dr_code conclude(struct dr_cli *c, json_t *changed, struct dr_err *err)
 {
-    if (rc == DR_OK && c->is_json) {
-        return dr_cli_put_json(json_pack("{s:o}", "policies", changed), err);
-    }
-    json_decref(changed);
-    return rc;
+    return c->is_json ? dr_cli_put_json(json_pack("{s:O}", "policies", changed), err) : DR_OK;
 }
 
 /* --all leaves what a rollback has suspended: each of those needs a decision of its own. */
@@ -555,23 +543,21 @@ static enum dr_code pause_or_resume(struct dr_cli *c, enum dr_policy_verb verb, 
         return dr_fail(err, DR_USAGE, "drover %s needs either a policy's name or --all",
                        c->command->name);
     }
-    json_t *changed = json_array();
-    enum dr_code rc = open_state(c, NULL, err);
-    if (rc == DR_OK) {
-        rc = c->word_count > 0 ? steer(c, verb, c->word[0], NULL, &changed, err)
-                               : dr_policy_list(c->queue, &all, err);
-    }
+    DR_AUTO(json) json_t *changed = json_array();
+    DR_TRY(open_state(c, NULL, err));
+    DR_TRY(c->word_count > 0 ? steer(c, verb, c->word[0], NULL, &changed, err)
+                             : dr_policy_list(c->queue, &all, err));
     const json_t *list = json_object_get(all, "policies");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(list); i++) {
+    for (size_t i = 0; i < json_array_size(list); i++) {
         const char *name = dr_json_get_string(json_array_get(list, i), "name");
         const char *cause = dr_json_get_string(json_array_get(list, i), "cause");
         if (strcmp(cause, DR_HALT_ROLLBACK) == 0) {
             dr_cli_say(c, "policy %s stays suspended after its rollback; resume it by name", name);
         } else if ((cause[0] == '\0') == (verb == DR_POLICY_PAUSE)) {
-            rc = steer(c, verb, name, NULL, &changed, err);
+            DR_TRY(steer(c, verb, name, NULL, &changed, err));
         }
     }
-    return conclude(c, rc, changed, err);
+    return conclude(c, changed, err);
 }
 
 enum dr_code dr_cli_policy_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -623,23 +609,19 @@ static enum dr_code decide(struct dr_cli *c, enum dr_policy_verb verb, struct dr
     char name[DR_NAME_BYTES];
     const char *at = strchr(c->word[0], '@');
     DR_AUTO(json) json_t *policy = NULL;
-    json_t *changed = json_array();
+    DR_AUTO(json) json_t *changed = json_array();
     (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(c->word[0], "@"), c->word[0]);
-    enum dr_code rc = open_state(c, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_show(c->queue, name, &policy, err);
-    }
+    DR_TRY(open_state(c, NULL, err));
+    DR_TRY(dr_policy_show(c->queue, name, &policy, err));
     const json_t *approval = json_object_get(policy, "approval");
     approval = json_is_object(approval) ? approval : json_object_get(policy, "edit");
     const char *id = dr_json_get_string(approval, "id");
     if (verb == DR_POLICY_APPROVE && json_is_object(approval) &&
         (at == NULL || strcmp(at + 1, id) == 0)) {
-        rc = ask(c, name, approval, err);
+        DR_TRY(ask(c, name, approval, err));
     }
-    if (rc == DR_OK) {
-        rc = steer(c, verb, name, at != NULL ? at + 1 : id, &changed, err);
-    }
-    return conclude(c, rc, changed, err);
+    DR_TRY(steer(c, verb, name, at != NULL ? at + 1 : id, &changed, err));
+    return conclude(c, changed, err);
 }
 
 enum dr_code dr_cli_policy_approve(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -2,6 +2,7 @@
 /* The commands for retention policies. */
 #pragma once
 
+#include "care/policy/file.h"
 #include "care/policy/runner.h"
 #include "cli/cli_private.h"
 #include "engine/worker/worker.h"
@@ -28,7 +29,7 @@ struct dr_cli_look {
         *draft; /* a temporary state for a file that the real one does not know, or NULL */
     char dir[DR_ERR_BYTES];
 };
-/* Call dr_cli_policy_look_fini also after a failure. */
+/* After a success, call dr_cli_policy_look_fini. */
 DR_MUST enum dr_code dr_cli_policy_look(struct dr_cli *c, struct dr_cli_look *out,
                                         struct dr_err *err);
 void dr_cli_policy_look_fini(struct dr_cli_look *look);
@@ -40,3 +41,8 @@ DR_MUST enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int
 /* follow.c: as dr_cli_pool, but also for the operations that `choice` names. */
 DR_MUST enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
                                            const struct dr_pool_choice *choice, struct dr_err *err);
+
+static inline void dr_auto_policy_set(struct dr_policy_set **p)
+{
+    dr_policy_set_destroy(*p);
+}

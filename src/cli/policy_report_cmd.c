@@ -7,7 +7,7 @@
 static enum dr_code write_report(struct dr_cli *c, const json_t *report, const char *path,
                                  struct dr_err *err)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     if (c->is_json) {
         DR_AUTO(free) char *json = dr_json_text_in_order(report);
         if (json == NULL) {
@@ -22,12 +22,9 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *report, const c
         return DR_OK;
     }
     c->place = DR_AT_NOTHING;
-    const enum dr_code rc = dr_file_replace(path, text.data, text.len, err);
-    if (rc == DR_OK) {
-        dr_cli_say(c, "the report is in %s", path);
-    }
-    dr_str_fini(&text);
-    return rc;
+    DR_TRY(dr_file_replace(path, text.data, text.len, err));
+    dr_cli_say(c, "the report is in %s", path);
+    return DR_OK;
 }
 
 enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -38,14 +35,10 @@ enum dr_code dr_cli_policy_report(struct dr_cli *c, int *exit_out, struct dr_err
         return dr_fail(err, DR_USAGE, "--output does not work with --server; write > FILE instead");
     }
     struct dr_cli_look look;
-    enum dr_code rc = dr_cli_policy_look(c, &look, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_report(look.queue, dr_args_text(c->args, "from", NULL),
-                              dr_args_text(c->args, "to", NULL), &report, err);
-    }
-    if (rc == DR_OK) {
-        rc = write_report(c, report, path, err);
-    }
+    DR_TRY(dr_cli_policy_look(c, &look, err));
+    const enum dr_code rc = dr_policy_report(look.queue, dr_args_text(c->args, "from", NULL),
+                                             dr_args_text(c->args, "to", NULL), &report, err);
     dr_cli_policy_look_fini(&look);
-    return rc;
+    DR_TRY(rc);
+    return write_report(c, report, path, err);
 }

@@ -165,21 +165,19 @@ static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_er
                        "--due cannot be used with a daemon, which runs due policies by itself");
     }
     DR_TRY(ask_for_run(c, &id, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = read_run(c, id, &run, err)) == DR_OK &&
-           !atomic_load(c->served->call->serve->ask_stop) &&
+    DR_TRY(read_run(c, id, &run, err));
+    while (!atomic_load(c->served->call->serve->ask_stop) &&
            (has_status(run, "planning") ||
             (has_status(run, "queued") && dr_mono_now() - begin < QUEUED_MS_MAX))) {
         json_decref(run);
         run = NULL;
         (void)dr_wait_ms(OWNER_POLL_MS, NULL, NULL);
+        DR_TRY(read_run(c, id, &run, err));
     }
-    DR_TRY(rc);
-    if (has_status(run, "running")) {
-        c->served->follow_id = dr_json_get_integer(run, "operation");
-    } else {
-        DR_TRY(report(c, json_pack("[O]", run), exit_out, err));
+    if (!has_status(run, "running")) {
+        return report(c, json_pack("[O]", run), exit_out, err);
     }
+    c->served->follow_id = dr_json_get_integer(run, "operation");
     return DR_OK;
 }
 
@@ -255,10 +253,11 @@ static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_e
         return dr_fail(err, DR_REFUSED,
                        "the daemon has ended; it finishes the runs when it is back");
     }
-    enum dr_code rc = s->has_worked ? DR_OK : dr_cli_own(c, err);
-    s->has_worked = rc == DR_OK;
+    if (!s->has_worked) {
+        DR_TRY(dr_cli_own(c, err));
+        s->has_worked = true;
+    }
     struct dr_op op;
-    DR_TRY(rc);
     if (c->word_count > 0) {
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
         return dr_op_status_is_resting(op.status) ? DR_OK : run_pool(s, op_id, err);
@@ -386,14 +385,13 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
                                                    .name = is_due ? NULL : c->word[0]};
     int64_t id = 0;
     DR_TRY(dr_policy_sync(c->queue, set, &sight, err));
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && !is_due && (rc = ask_for_run(c, &id, err)) == DR_OK) {
+    if (!is_due) {
+        DR_TRY(ask_for_run(c, &id, err));
         adopt(s, id);
     }
-    if (rc == DR_OK && (rc = dr_policy_runner_start(&config, &s->runner, err)) == DR_OK) {
-        rc = work(s, err);
-        dr_policy_runner_stop(s->runner);
-    }
+    DR_TRY(dr_policy_runner_start(&config, &s->runner, err));
+    const enum dr_code rc = work(s, err);
+    dr_policy_runner_stop(s->runner);
     DR_TRY(rc);
     tend(s);
     c->place = DR_AT_DATA;
@@ -415,35 +413,33 @@ static enum dr_code load_for_run(struct dr_cli *c, struct dr_policy_set **out, s
     return rc == DR_NOT_FOUND ? DR_INPUT : rc;
 }
 
+static void dr_auto_session(struct session *s)
+{
+    json_decref(s->mine);
+    json_decref(s->progress.started);
+    json_decref(s->progress.active);
+}
+
 enum dr_code dr_cli_policy_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_policy_set *set = NULL;
+    DR_AUTO(policy_set) struct dr_policy_set *set = NULL;
     if (dr_args_has(c->args, "due") == (c->word_count > 0)) {
         return dr_fail(err, DR_USAGE, "drover policy run needs either a policy's name or --due");
     }
     if (c->served != NULL) {
         return run_for_client(c, exit_out, err);
     }
-    enum dr_code rc = load_for_run(c, &set, err);
-    if (rc == DR_OK && (rc = dr_cli_check_state(c, false, err)) == DR_OK) {
-        rc = dr_cli_queue(c, false, err);
-    }
-    struct session s = {.c = c, .mine = json_array()};
-    if (rc == DR_OK && (rc = dr_cli_log(c, DR_LOG_WARN, err)) == DR_OK) {
-        rc = run_set(&s, set, exit_out, err);
-    }
-    DR_AUTO(json) json_t *runs = s.mine != NULL ? json_array() : NULL;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(s.mine); i++) {
+    DR_TRY(load_for_run(c, &set, err));
+    DR_TRY(dr_cli_check_state(c, false, err));
+    DR_TRY(dr_cli_queue(c, false, err));
+    DR_TRY(dr_cli_log(c, DR_LOG_WARN, err));
+    DR_AUTO(session) struct session s = {.c = c, .mine = json_array()};
+    DR_TRY(run_set(&s, set, exit_out, err));
+    DR_AUTO(json) json_t *runs = json_array();
+    for (size_t i = 0; i < json_array_size(s.mine); i++) {
         json_t *run = NULL;
-        rc = read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err);
+        DR_TRY(read_run(c, json_integer_value(json_array_get(s.mine, i)), &run, err));
         dr_json_push(&runs, run);
     }
-    if (rc == DR_OK) {
-        rc = report(c, json_incref(runs), exit_out, err);
-    }
-    json_decref(s.mine);
-    json_decref(s.progress.started);
-    json_decref(s.progress.active);
-    dr_policy_set_destroy(set);
-    return rc;
+    return report(c, json_incref(runs), exit_out, err);
 }

@@ -60,16 +60,13 @@ enum dr_code dr_cli_quarantine_list(struct dr_cli *c, int *exit_out, struct dr_e
     struct quarantine q = {.c = c};
     DR_TRY(c->word_count > 0 ? dr_cli_op(c, &op, err) : dr_cli_queue(c, true, err));
     q.only = op.id;
-    q.list = c->is_json ? json_array() : NULL;
-    enum dr_code rc = op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err);
-    if (rc != DR_OK) {
-        json_decref(q.list);
-        return rc;
-    }
+    DR_AUTO(json) json_t *list = c->is_json ? json_array() : NULL;
+    q.list = list;
+    DR_TRY(op.id != 0 ? list_op(&q, &op, err) : dr_each_op(c->queue, list_op, &q, err));
     if (q.count == 0) {
         dr_cli_say(c, "no step is in quarantine");
     }
-    return q.list != NULL ? dr_cli_put_json(q.list, err) : DR_OK;
+    return list != NULL ? dr_cli_put_json(json_incref(list), err) : DR_OK;
 }
 
 enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_err *err)

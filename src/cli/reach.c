@@ -155,23 +155,22 @@ const char *dr_reach_why_local(const struct dr_cli *c)
 static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct dr_err *err)
 {
     uint32_t kept = 0;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < args->given_count; i++) {
+    for (uint32_t i = 0; i < args->given_count; i++) {
         char what[WHAT_BYTES];
         struct dr_access_mark mark;
         const struct dr_given given = args->given[i];
         (void)snprintf(what, sizeof what, "--%s", given.option->name);
         if (find_mark(c, &given, &mark)) {
             args->given[kept++] = given;
-            rc = dr_access_check_text(c->served->call, &mark, what, given.text, err);
+            DR_TRY(dr_access_check_text(c->served->call, &mark, what, given.text, err));
         } else if (dr_reach_of(c->command) != &of_jobs) {
-            rc = dr_fail(err, DR_USAGE, "%s is not marked as safe for a daemon's callers", what);
+            return dr_fail(err, DR_USAGE, "%s is not marked as safe for a daemon's callers", what);
         } else if (dr_cli_unit_warning(&given, what, sizeof what)) {
             args->given[kept++] = given; /* a bare number, of which the plan warns */
         }
     }
     args->given_count = kept;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct dr_err *err)

@@ -36,31 +36,31 @@ static void print_rehearsal(const struct dr_rehearsal *r, int64_t op_id)
     }
 }
 
+static void dr_auto_rehearsal(struct dr_rehearsal *r)
+{
+    dr_rehearsal_fini(r);
+}
+
 enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int *exit_out,
                              struct dr_err *err)
 {
-    struct dr_rehearsal r = {0};
+    DR_AUTO(rehearsal) struct dr_rehearsal r = {0};
     int64_t op_id = 0;
-    enum dr_code rc = dr_cli_approve(c, p, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_open_catalog(c, false, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_rehearse(c->queue, &c->context, p, c->who, &op_id, &r, err);
-    }
-    if (rc == DR_OK && c->is_json) {
-        rc = dr_cli_put_json(json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:O?}", "operation",
-                                       (json_int_t)op_id, "steps", (json_int_t)r.steps, "undone",
-                                       (json_int_t)r.undone, "differing", (json_int_t)r.differing,
-                                       "forward_us", (json_int_t)r.forward_us, "undo_us",
-                                       (json_int_t)r.undo_us, "differences", r.differences),
-                             err);
-    } else if (rc == DR_OK) {
+    DR_TRY(dr_cli_approve(c, p, err));
+    DR_TRY(dr_cli_open_catalog(c, false, err));
+    DR_TRY(dr_rehearse(c->queue, &c->context, p, c->who, &op_id, &r, err));
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_pack("{s:I,s:I,s:I,s:I,s:I,s:I,s:O?}", "operation",
+                                         (json_int_t)op_id, "steps", (json_int_t)r.steps, "undone",
+                                         (json_int_t)r.undone, "differing", (json_int_t)r.differing,
+                                         "forward_us", (json_int_t)r.forward_us, "undo_us",
+                                         (json_int_t)r.undo_us, "differences", r.differences),
+                               err));
+    } else {
         print_rehearsal(&r, op_id);
     }
-    if (rc == DR_OK && (r.differing > 0 || r.undone < r.steps)) {
+    if (r.differing > 0 || r.undone < r.steps) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
-    dr_rehearsal_fini(&r);
-    return rc;
+    return DR_OK;
 }

@@ -250,34 +250,37 @@ static bool is_http_spoken(struct dr_http *h, const struct exchange *x)
            (answer.failure == DR_HTTP_NONE || answer.failure == DR_HTTP_CONNECT);
 }
 
-static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err)
+/* The caller frees answer->body. */
+static enum dr_code send_and_read(struct exchange *x, struct dr_http *h,
+                                  struct dr_http_answer *answer, json_t **out, struct dr_err *err)
 {
     struct dr_cli *c = x->c;
+    DR_TRY(dr_http_start(h, &x->http, err));
+    DR_TRY(wait_for(c, h, answer, err));
+    if (answer->failure == DR_HTTP_NONE) {
+        c->is_server_reached = true;
+        c->has_commands = x->http.answer_headers[0].value[0] != '\0';
+        return read_answer(x, answer, x->http.answer_headers[1].value, out, err);
+    }
+    const enum dr_code rc = fail_unanswered(x, answer, err);
+    if (answer->failure == DR_HTTP_BROKEN && x->may_pass && !c->is_server_reached) {
+        c->is_server_reached = is_http_spoken(h, x);
+    }
+    return rc;
+}
+
+static enum dr_code attempt(struct exchange *x, json_t **out, struct dr_err *err)
+{
     struct dr_http *h = NULL;
     struct dr_http_answer answer = {0};
     struct dr_http_header headers[] = {{"Drover-Commands", ""}, {"Drover-Place", ""}, {NULL, ""}};
     const struct dr_http_config config = {.connections_max = 1,
                                           .ca_file = getenv("DROVER_CA_FILE")};
-    x->http.answer_headers = headers;
     x->may_pass = false;
-    c->place = DR_AT_STORE;
-    enum dr_code rc = dr_http_create(&config, &h, err);
-    if (rc == DR_OK) {
-        rc = dr_http_start(h, &x->http, err);
-    }
-    if (rc == DR_OK) {
-        rc = wait_for(c, h, &answer, err);
-    }
-    if (rc == DR_OK && answer.failure != DR_HTTP_NONE) {
-        rc = fail_unanswered(x, &answer, err);
-        if (answer.failure == DR_HTTP_BROKEN && x->may_pass && !c->is_server_reached) {
-            c->is_server_reached = is_http_spoken(h, x);
-        }
-    } else if (rc == DR_OK) {
-        c->is_server_reached = true;
-        c->has_commands = headers[0].value[0] != '\0';
-        rc = read_answer(x, &answer, headers[1].value, out, err);
-    }
+    x->c->place = DR_AT_STORE;
+    DR_TRY(dr_http_create(&config, &h, err));
+    x->http.answer_headers = headers;
+    const enum dr_code rc = send_and_read(x, h, &answer, out, err);
     x->http.answer_headers = NULL;
     dr_free(answer.body);
     dr_http_destroy(h);
@@ -340,9 +343,8 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
     c->place = DR_AT_STORE;
     (void)snprintf(own_key, sizeof own_key, "once-%016llx%016llx", (unsigned long long)dr_random(),
                    (unsigned long long)dr_random());
-    enum dr_code rc = request->body != NULL && text == NULL
-                          ? dr_fail_text(err)
-                          : make_authorization(c, &authorization, err);
+    DR_TRY(request->body != NULL && text == NULL ? dr_fail_text(err)
+                                                 : make_authorization(c, &authorization, err));
     struct exchange x = {.c = c, .request = request};
     x.http = (struct dr_http_request){
         .method = request->method,
@@ -359,7 +361,6 @@ enum dr_code dr_cli_request(struct dr_cli *c, const struct dr_cli_request *reque
         .take = request->take != NULL ? take_piece : NULL,
         .tag = &x,
     };
-    DR_TRY(rc);
     return attempt_patiently(&x, answer_out, err);
 }
 #endif
@@ -370,9 +371,9 @@ enum dr_code dr_cli_remote(struct dr_cli *c, const char *method, const char *pat
     DR_AUTO(json) json_t *answer = NULL;
     const struct dr_cli_request request = {
         .method = method, .path = path, .body = body, .is_repeatable = strcmp(method, "GET") == 0};
-    enum dr_code rc = dr_cli_request(c, &request, &answer, err);
-    *result_out = rc == DR_OK ? json_incref(json_object_get(answer, "result")) : NULL;
-    DR_TRY(rc);
+    *result_out = NULL;
+    DR_TRY(dr_cli_request(c, &request, &answer, err));
+    *result_out = json_incref(json_object_get(answer, "result"));
     if (*result_out == NULL) {
         return dr_fail(err, DR_UNREACHABLE, "%s: this is not an answer from drover", path);
     }

@@ -59,11 +59,11 @@ DR_MUST enum dr_code dr_cli_op_of_json(const json_t *j, struct dr_op *out, struc
  * id, nothing was due, and that has been reported. */
 DR_MUST enum dr_code dr_cli_send_job(struct dr_cli *c, json_t *job, const char *name,
                                      json_t **op_out, struct dr_err *err);
-/* The same, then prints the operation's number, or follows it to its end. Both take `job`. */
+/* The same, then prints the operation's number, or follows it to its end. */
 DR_MUST enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name,
                                          struct dr_err *err);
 DR_MUST enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name,
                                       int *exit_out, struct dr_err *err);
-/* plan, or a dry run. Takes `job`. */
+/* plan, or a dry run. */
 DR_MUST enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name,
                                        int *exit_out, struct dr_err *err);

@@ -97,26 +97,17 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
 enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_str out;
-    json_t *report = NULL;
+    DR_AUTO(str) struct dr_str out = {0};
+    DR_AUTO(json) json_t *report = NULL;
     DR_TRY(dr_cli_op(c, &op, err));
     if (dr_show_not_restored(&op) > 0) {
         DR_TRY(dr_cli_need(c, DR_ROLE_OPERATE, "a report that lists keys", err));
     }
-    dr_str_init(&out);
-    enum dr_code rc = DR_OK;
     if (c->is_json) {
-        rc = dr_report_op(c->queue, op.id, &report, err);
-        if (rc == DR_OK) {
-            rc = dr_report_print(report, &out, err);
-        }
-        json_decref(report);
+        DR_TRY(dr_report_op(c->queue, op.id, &report, err));
+        DR_TRY(dr_report_print(report, &out, err));
     } else {
-        rc = dr_report_text(c->queue, op.id, 0, &out, err);
-    }
-    if (rc != DR_OK) {
-        dr_str_fini(&out);
-        return rc;
+        DR_TRY(dr_report_text(c->queue, op.id, 0, &out, err));
     }
     dr_cli_put_text(&out);
     return DR_OK;

@@ -52,11 +52,11 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
         return dr_fail(err, DR_USAGE, "--dest: is not valid UTF-8");
     }
     dr_cli_hide_urls(a);
-    enum dr_code rc = dr_job_resolve_paths(given, err);
+    DR_TRY(dr_job_resolve_paths(given, err));
     out->url = dr_json_get_text(given, "store");
     out->dest_url = dr_json_get_text(given, "dest");
     out->fit = json_object_get(given, "fit");
-    return rc == DR_OK ? read_fit(a, json_object_get(given, "fit"), err) : rc;
+    return read_fit(a, json_object_get(given, "fit"), err);
 }
 
 /* ---- looking first ---- */
@@ -124,9 +124,8 @@ static enum dr_code is_needless(struct dr_cli *c, const struct dr_rollback *r, b
     if (r->to_step != 0 || (r->op.status != DR_O_ROLLED_BACK && !dr_op_is_incomplete(&r->op))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err);
+    DR_TRY(dr_queue_can_repeat(c->queue, r->op.id, &can_repeat, err));
     *is_out = r->is_stop || !can_repeat;
-    DR_TRY(rc);
     if (*is_out || r->op.status != DR_O_ROLLED_BACK || r->has_new_fit || r->has_new_url ||
         c->is_yes || dr_cli_has_terminal(c)) {
         return DR_OK;
@@ -168,20 +167,17 @@ static enum dr_code undo_to_the_end(struct dr_cli *c, int64_t op_id, struct dr_e
         c->served->follow_id = op_id;
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !is_ended) {
+    while (!is_ended) {
         c->place = DR_AT_DATA;
-        rc = dr_queue_own(c->queue, err);
-        if (rc == DR_OK) {
-            return dr_cli_pool(c, op_id, false, err);
+        const enum dr_code rc = dr_queue_own(c->queue, err);
+        if (rc != DR_BUSY) {
+            return rc == DR_OK ? dr_cli_pool(c, op_id, false, err) : rc;
         }
-        if (rc == DR_BUSY) {
-            dr_err_clear(err);
-            say_if_owner_is_busy(c, op_id);
-            rc = dr_cli_follow(c, op_id, true, &is_ended, err);
-        }
+        dr_err_clear(err);
+        say_if_owner_is_busy(c, op_id);
+        DR_TRY(dr_cli_follow(c, op_id, true, &is_ended, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A partial rollback ends as stopped. */
@@ -242,23 +238,15 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
 static enum dr_code run(struct dr_cli *c, bool is_stop, int *exit_out, struct dr_err *err)
 {
     struct dr_rollback_request request;
-    struct dr_rollback r = {0};
+    DR_AUTO(rollback) struct dr_rollback r = {0};
     struct dr_op op;
     DR_AUTO(json) json_t *given = json_object();
-    enum dr_code rc = read_request(c->args, given, &request, err);
+    DR_TRY(read_request(c->args, given, &request, err));
     request.is_stop = is_stop;
-    if (rc == DR_OK) {
-        rc = dr_cli_op(c, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_rollback_init(&r, c->queue, &c->context, &op, &request, &c->place, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_args_has(c->args, "dry-run") ? dry_run(c, &r, exit_out, err)
-                                             : roll_back(c, &r, exit_out, err);
-    }
-    dr_rollback_fini(&r);
-    return rc;
+    DR_TRY(dr_cli_op(c, &op, err));
+    DR_TRY(dr_rollback_init(&r, c->queue, &c->context, &op, &request, &c->place, err));
+    return dr_args_has(c->args, "dry-run") ? dry_run(c, &r, exit_out, err)
+                                           : roll_back(c, &r, exit_out, err);
 }
 
 enum dr_code dr_cli_rollback(struct dr_cli *c, int *exit_out, struct dr_err *err)

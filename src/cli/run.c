@@ -25,10 +25,8 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
                                    int64_t *op_id_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *op = NULL;
-    enum dr_code rc = dr_job_resolve_node_paths(job, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_send_job(c, job, name, &op, err);
-    }
+    DR_TRY(dr_job_resolve_node_paths(job, err));
+    const enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
     if (rc == DR_DENIED) {
         dr_wrap(err, "the daemon at %s owns the data folder (its token: --token-file FILE)",
                 c->owner.url);
@@ -37,23 +35,20 @@ static enum dr_code plan_at_daemon(struct dr_cli *c, json_t *job, const char *na
     return rc;
 }
 
-/* Plans, confirms and stores `job`, which it takes. *op_id_out is 0 when nothing was due; that has
- * then been reported. With `will_run`, nothing is stored unless the work can begin. */
+/* Plans, confirms and stores `job`. *op_id_out is 0 when nothing was due; that has then been
+ * reported. With `will_run`, nothing is stored unless the work can begin. */
 static enum dr_code enqueue(struct dr_cli *c, json_t *job, const char *name, bool will_run,
                             int64_t *op_id_out, struct dr_err *err)
 {
     *op_id_out = 0;
-    enum dr_code rc = is_planned_by_daemon(c, job)
-                          ? plan_at_daemon(c, job, name, op_id_out, err)
-                          : dr_cli_store_here(c, job, name, will_run, op_id_out, err);
-    json_decref(job);
-    return rc;
+    return is_planned_by_daemon(c, job) ? plan_at_daemon(c, job, name, op_id_out, err)
+                                        : dr_cli_store_here(c, job, name, will_run, op_id_out, err);
 }
 
 enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char holder[DR_NAME_BYTES];
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     int64_t op_id = 0;
     DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
     if (c->server != NULL) {
@@ -75,7 +70,7 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_plan(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     DR_TRY(dr_cli_check_sample(c, true, err));
     DR_TRY(dr_cli_load_job(c, c->word[0], &job, err));
     return c->server != NULL ? dr_cli_plan_there(c, job, c->word[0], exit_out, err)
@@ -115,14 +110,8 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
                             struct dr_err *err)
 {
     int64_t op_id = 0;
-    enum dr_code rc = dr_cli_check_sample(c, c->is_dry_run, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_check_report(c, err);
-    }
-    if (rc != DR_OK) {
-        json_decref(job);
-        return rc;
-    }
+    DR_TRY(dr_cli_check_sample(c, c->is_dry_run, err));
+    DR_TRY(dr_cli_check_report(c, err));
     if (c->server != NULL) {
         return c->is_dry_run ? dr_cli_plan_there(c, job, name, exit_out, err)
                              : dr_cli_run_there(c, job, name, exit_out, err);
@@ -133,8 +122,6 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
     DR_TRY(enqueue(c, job, name, true, &op_id, err));
     if (op_id == 0) {
         dr_cli_tend_archives(c);
-    }
-    if (op_id == 0) {
         return DR_OK;
     }
     if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
@@ -166,10 +153,9 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_cli_forward(c, NULL, exit_out, err);
     }
     DR_TRY(dr_cli_op(c, &op, err));
-    enum dr_code rc = DR_OK;
     if (is_over(&op)) {
         dr_cli_catch_up_records(c);
-        rc = dr_cli_conclude(c, op.id, false, exit_out, err);
+        const enum dr_code rc = dr_cli_conclude(c, op.id, false, exit_out, err);
         return dr_cli_report_op(c, op.id, rc, *exit_out, err);
     }
     if (!op.is_archive_expired) {
@@ -178,8 +164,8 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(dr_cli_approve_op(c, &op, err));
     DR_TRY(dr_cli_own_or_join(c, &op, err));
     dr_custody_compare_mark(c->queue, true);
-    DR_TRY(
-        dr_queue_op(c->queue, op.id, &op, err)); /* its state may have changed during the prompt */
+    /* Its state may have changed during the prompt. */
+    DR_TRY(dr_queue_op(c->queue, op.id, &op, err));
     if (op.wish == DR_WISH_ROLLBACK) {
         dr_cli_say(c, "operation %lld is being rolled back (asked by %s); continuing the rollback",
                    (long long)op.id, op.wish_by);
@@ -191,7 +177,7 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_run(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     if (dr_cli_names_operation(c)) {
         return run_op(c, exit_out, err);
     }

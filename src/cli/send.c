@@ -59,26 +59,29 @@ static enum dr_code check_job(struct dr_cli *c, json_t *job, const char *name, s
     if (c->server != NULL && names_a_store(job)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
+    enum dr_code rc = dr_cli_parse_job(c, job, name, &p, err);
     dr_prepared_fini(&p);
     return rc;
+}
+
+static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r,
+                                    struct dr_err *err)
+{
+    char what[WHAT_BYTES];
+    DR_AUTO(json) json_t *scope = NULL;
+    const char *target = dr_request_target(r);
+    DR_TRY(dr_plan_scope_of_request(r, &scope, err));
+    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", r->kind->name, target);
+    return dr_cli_confirm_scope(c, scope, what, target, err);
 }
 
 /* For a daemon of an older version, which shows no plan: the question shows what the job says. */
 static enum dr_code confirm_job(struct dr_cli *c, json_t *job, const char *name, struct dr_err *err)
 {
-    char what[WHAT_BYTES];
     struct dr_prepared p;
-    DR_AUTO(json) json_t *scope = NULL;
-    enum dr_code rc = dr_cli_parse_job(c, json_incref(job), name, &p, err);
+    enum dr_code rc = dr_cli_parse_job(c, job, name, &p, err);
     if (rc == DR_OK) {
-        rc = dr_plan_scope_of_request(p.request, &scope, err);
-    }
-    if (rc == DR_OK) {
-        const char *target = dr_request_target(p.request);
-        (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", p.request->kind->name,
-                       target);
-        rc = dr_cli_confirm_scope(c, scope, what, target, err);
+        rc = confirm_request(c, p.request, err);
     }
     dr_prepared_fini(&p);
     return rc;
@@ -102,12 +105,8 @@ enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, 
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *output = NULL;
-    enum dr_code rc = check_job(c, job, name, err);
-    if (rc == DR_OK) {
-        rc = call_with_job(c, job, name, &output, exit_out, err);
-    }
-    json_decref(job);
-    return rc;
+    DR_TRY(check_job(c, job, name, err));
+    return call_with_job(c, job, name, &output, exit_out, err);
 }
 
 /* Asks with the daemon's plan. If nothing is due, the daemon has said so, and the job must not be
@@ -187,16 +186,17 @@ enum dr_code dr_cli_submit_there(struct dr_cli *c, json_t *job, const char *name
                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *op = NULL;
-    enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
+    DR_TRY(dr_cli_send_job(c, job, name, &op, err));
     const int64_t id = id_of(op);
-    if (rc == DR_OK && id != 0 && c->is_json) {
-        dr_json_put(&op, "operation", json_integer(id));
-        rc = dr_cli_put_json(json_incref(op), err);
-    } else if (rc == DR_OK && id != 0) {
-        (void)printf("operation %lld\n", (long long)id);
+    if (id == 0) {
+        return DR_OK;
     }
-    json_decref(job);
-    return rc;
+    if (c->is_json) {
+        dr_json_put(&op, "operation", json_integer(id));
+        return dr_cli_put_json(json_incref(op), err);
+    }
+    (void)printf("operation %lld\n", (long long)id);
+    return DR_OK;
 }
 
 /* A daemon of an older version does not print the ending. */
@@ -223,23 +223,15 @@ enum dr_code dr_cli_run_there(struct dr_cli *c, json_t *job, const char *name, i
 {
     DR_AUTO(json) json_t *op = NULL;
     DR_AUTO(json) json_t *body = NULL;
-    enum dr_code rc = dr_cli_send_job(c, job, name, &op, err);
+    DR_TRY(dr_cli_send_job(c, job, name, &op, err));
     const int64_t id = id_of(op);
-    if (rc != DR_OK || id == 0) {
-        goto out;
+    if (id == 0) {
+        return DR_OK;
     }
-    rc = dr_cli_follow_there(c, id, true, &op, err);
-    if (rc == DR_OK && !c->has_commands) {
-        rc = conclude_here(c, op, exit_out, err);
-        goto out;
+    DR_TRY(dr_cli_follow_there(c, id, true, &op, err));
+    if (!c->has_commands) {
+        return conclude_here(c, op, exit_out, err);
     }
-    if (rc == DR_OK) {
-        rc = dr_cli_call_body(c, &body, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_cli_call_about(c, body, "ended", id, exit_out, err);
-    }
-out:
-    json_decref(job);
-    return rc;
+    DR_TRY(dr_cli_call_body(c, &body, err));
+    return dr_cli_call_about(c, body, "ended", id, exit_out, err);
 }

@@ -17,6 +17,7 @@
 #include "base/words.h"
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
+#include "base/text.h"
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
 
@@ -24,14 +25,6 @@ enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MA
 static const char *const catalog_options[] = {
     "raft-listen", "raft-secret-file", "raft-open",   "raft-id", "bootstrap",   "peers",
     "join",        "peer-token-file",  "grpc-listen", "api-uri", "points-store"};
-
-static void forget(char *secret)
-{
-    if (secret != NULL) {
-        explicit_bzero(secret, strlen(secret));
-        dr_free(secret);
-    }
-}
 
 static const char *given_of(const struct dr_args *a, const char *const *names, size_t count)
 {
@@ -153,20 +146,14 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
     char uri[URI_BYTES];
     const struct dr_args *a = c->args;
     const char *raft = dr_args_text(a, "raft-listen", NULL);
-    char *secret = NULL;
-    char *points_store = NULL;
+    DR_AUTO(secret) char *secret = NULL;
+    DR_AUTO(secret) char *points_store = NULL;
     int length = snprintf(dir, sizeof dir, "%s/cluster", c->data_dir);
     if (length < 0 || (size_t)length >= sizeof dir) {
         return dr_fail(err, DR_INPUT, "--data: the path is too long");
     }
-    enum dr_code rc = read_raft_secret(a, &secret, err);
-    if (rc == DR_OK) {
-        take_points_store(a, &points_store);
-    }
-    if (rc != DR_OK) {
-        forget(secret);
-        return rc;
-    }
+    DR_TRY(read_raft_secret(a, &secret, err));
+    take_points_store(a, &points_store);
     (void)snprintf(uri, sizeof uri, "%s://%s", dr_args_has(a, "tls-cert") ? "https" : "http",
                    dr_args_text(a, "listen", DR_SERVE_LISTEN));
     const struct dr_cluster_config config = {
@@ -189,10 +176,7 @@ static enum dr_code start_cluster(struct dr_cli *c, const char *peer_token, stru
         .metrics = m,
     };
     c->place = DR_AT_DATA;
-    rc = dr_cluster_start(&config, out, err);
-    forget(secret);
-    forget(points_store);
-    return rc;
+    return dr_cluster_start(&config, out, err);
 }
 
 static void stop_cluster(struct dr_cluster *c)
@@ -318,41 +302,32 @@ static enum dr_code read_access(const struct dr_args *a, struct access *out, str
     return read_tls(a, &out->tls_cert, &out->tls_key, err);
 }
 
-static void forget_access(struct access *given)
+static void dr_auto_access(struct access *given)
 {
-    forget(given->peer_token);
-    forget(given->tls_key);
+    dr_text_wipe(given->peer_token);
+    dr_text_wipe(given->tls_key);
     dr_free(given->tls_cert);
     json_decref(given->allowed_hosts);
 }
 
 enum dr_code dr_cli_serve(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct access given = {0};
+    DR_AUTO(access) struct access given = {0};
     struct dr_metrics *metrics = NULL;
     struct dr_cluster *cluster = NULL;
     struct dr_catalog_port port = {0};
     bool has_catalog = false;
     uint64_t threads = dr_args_u64(c->args, "threads", c->config.threads);
     dr_sqldb_skip_default_files();
+    DR_AUTO(secret)
     char *points_url = dr_strdup(dr_args_text(c->args, "points-store", "")); /* argv gets wiped */
-    enum dr_code rc = check_options(c, threads, err);
-    if (rc == DR_OK) {
-        rc = read_access(c->args, &given, err);
-    }
-    if (rc == DR_OK) {
-        rc = own_folder(c, &has_catalog, err);
-    }
-    if (rc == DR_OK) {
-        dr_metrics_create(&metrics);
-    }
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(check_options(c, threads, err));
+    DR_TRY(read_access(c->args, &given, err));
+    DR_TRY(own_folder(c, &has_catalog, err));
+    dr_metrics_create(&metrics);
     dr_cli_become_graceful(c);
-    if (has_catalog) {
-        rc = start_cluster(c, given.peer_token, metrics, &cluster, err);
-    }
+    enum dr_code rc =
+        has_catalog ? start_cluster(c, given.peer_token, metrics, &cluster, err) : DR_OK;
     if (rc != DR_OK) {
         goto out;
     }
@@ -391,7 +366,5 @@ out:
     c->context.catalog = NULL;
     stop_cluster(cluster);
     dr_metrics_destroy(metrics);
-    forget_access(&given);
-    forget(points_url);
     return rc;
 }

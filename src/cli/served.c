@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "cli/policy_cmd.h"
+#include "base/text.h"
 
 enum {
     OUTPUT_BYTES_MAX = 24 * 1024 * 1024,
@@ -152,8 +153,7 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
     if ((reach->is_heavy || c->is_dry_run) && !dr_cli_names_operation(c)) {
         DR_TRY(call->take_turn(call->call, err));
     }
-    return r->job != NULL ? dr_cli_plan_for_client(c, json_incref((json_t *)r->job), r->job_name,
-                                                   exit_out, err)
+    return r->job != NULL ? dr_cli_plan_for_client(c, (json_t *)r->job, r->job_name, exit_out, err)
                           : c->command->action(c, exit_out, err);
 }
 
@@ -172,16 +172,14 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
     const cookie_io_functions_t functions = {.write = collect};
     FILE *out = fopencookie(&r->served.out, "w", functions);
     FILE *messages = fopencookie(&r->served.messages, "w", functions);
-    enum dr_code rc = out == NULL || messages == NULL ? dr_fail_nomem(err) : DR_OK;
-    if (rc == DR_OK) {
-        dr_cli_redirect(out, messages);
-        rc = run(r, exit_out, err);
-        dr_cli_redirect(NULL, NULL);
+    if (out == NULL || messages == NULL) {
+        dr_mem_exit();
     }
-    const bool is_cut = out != NULL && (fflush(out) != 0 || ferror(out) != 0);
-    if (out != NULL) {
-        (void)fclose(out);
-    }
+    dr_cli_redirect(out, messages);
+    enum dr_code rc = run(r, exit_out, err);
+    dr_cli_redirect(NULL, NULL);
+    const bool is_cut = fflush(out) != 0 || ferror(out) != 0;
+    (void)fclose(out);
     if (is_cut) {
         dr_str_clear(&r->served.out);
         r->cli.place = DR_AT_NOTHING;
@@ -191,9 +189,7 @@ static enum dr_code run_collecting(struct request *r, int *exit_out, struct dr_e
                     "archive export",
                     OUTPUT_BYTES_MAX >> 20);
     }
-    if (messages != NULL) {
-        (void)fclose(messages);
-    }
+    (void)fclose(messages);
     return rc;
 }
 
@@ -224,26 +220,27 @@ static json_t *output_json(struct dr_served *s, int exit_code)
                      (int)s->is_moving, "report", s->report, "export", s->export);
 }
 
+static enum dr_code answer(struct request *r, const json_t *body, json_t **out, struct dr_err *err)
+{
+    int exit_code = DR_EXIT_DONE;
+    DR_TRY(read_body(body, r, err));
+    DR_TRY(parse_arguments(r, err));
+    const enum dr_code rc = run_collecting(r, &exit_code, err);
+    *out = output_json(&r->served, rc == DR_OK ? exit_code : (int)dr_exit_of(rc, r->cli.place));
+    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+}
+
 enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **out,
                                   struct dr_err *err)
 {
-    int exit_code = DR_EXIT_DONE;
     DR_AUTO(free) struct request *r = dr_calloc(1, sizeof *r);
     *out = NULL;
     r->job_name = "job";
     borrow_context(call, r);
-    enum dr_code rc = read_body(call->body, r, err);
-    if (rc == DR_OK) {
-        rc = parse_arguments(r, err);
-    }
-    if (rc == DR_OK) {
-        rc = run_collecting(r, &exit_code, err);
-        *out = output_json(&r->served, rc == DR_OK ? exit_code : (int)dr_exit_of(rc, r->cli.place));
-    }
+    const enum dr_code rc = answer(r, call->body, out, err);
     *call->place = r->cli.place;
     for (int i = 1; i < r->argc; i++) {
-        explicit_bzero(r->argv[i], strlen(r->argv[i]));
-        dr_free(r->argv[i]);
+        dr_text_wipe(r->argv[i]);
     }
     dr_free((void *)r->argv);
     dr_str_fini(&r->served.out);
@@ -251,5 +248,5 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     json_decref(r->served.question);
     json_decref(r->served.report);
     json_decref(r->served.export);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return rc;
 }

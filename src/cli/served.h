@@ -66,7 +66,7 @@ DR_MUST enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args
 DR_MUST enum dr_code dr_cli_choose_server(struct dr_cli *c, struct dr_err *err);
 
 /* --- job_store.c and rollback_cmd.c --- */
-/* plan or a dry run; else the question before the job is submitted. Takes `job`. */
+/* plan or a dry run; else the question before the job is submitted. */
 DR_MUST enum dr_code dr_cli_plan_for_client(struct dr_cli *c, json_t *job, const char *name,
                                             int *exit_out, struct dr_err *err);
 /* Says that a job has been stored, and with --yes the plan's warnings. */

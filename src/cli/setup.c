@@ -166,6 +166,17 @@ static bool are_errors_shared(const struct dr_cli *c)
             !(c->config.allows_rows || dr_args_has(c->args, "allow-rows")));
 }
 
+static enum dr_code read_settings(struct dr_cli *c, struct dr_err *err)
+{
+    DR_TRY(load_config(c, err));
+    dr_subject_map_set_default(c->config.subject_map, c->data_dir);
+    DR_TRY(dr_cli_keyring_init(c, err));
+    DR_TRY(read_archive_url(c, err));
+    DR_TRY(read_policies_path(c, err));
+    dr_cli_read_state_url(c);
+    return DR_OK;
+}
+
 enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
 {
     c->log_fd = -1;
@@ -175,28 +186,12 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
     c->is_dry_run = dr_args_has(c->args, "dry-run");
     c->data_dir =
         dr_args_has(c->args, "data") ? dr_args_text(c->args, "data", NULL) : default_data_dir(c);
-    if (c->data_dir == NULL) {
-        return dr_fail_nomem(err);
-    }
     note_who(c);
     dr_table_map_use_folder(c->data_dir);
     if (c->data_dir[0] == '\0') {
         return dr_fail(err, DR_USAGE, "--data needs the path of a folder");
     }
-    enum dr_code rc = load_config(c, err);
-    dr_subject_map_set_default(c->config.subject_map, c->data_dir);
-    if (rc == DR_OK) {
-        rc = dr_cli_keyring_init(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_archive_url(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_policies_path(c, err);
-    }
-    if (rc == DR_OK) {
-        dr_cli_read_state_url(c);
-    }
+    const enum dr_code rc = read_settings(c, err);
     if (are_errors_shared(c)) {
         dr_discreet_begin();
     }

@@ -107,13 +107,13 @@ static enum dr_code run_draft(struct dr_cli *c, const struct dr_draft *d, int *e
     c->is_dry_run = d->is_dry_run;
     dr_cli_hide_urls(c->args); /* the job has its own copies */
     if (form->is_detached && c->server != NULL && !c->is_dry_run) {
-        return dr_cli_submit_there(c, json_incref(d->job), "job", err);
+        return dr_cli_submit_there(c, d->job, "job", err);
     }
     if (form->title == NULL) {
-        return dr_cli_run_job(c, json_incref(d->job), "job", exit_out, err);
+        return dr_cli_run_job(c, d->job, "job", exit_out, err);
     }
     say_start(c, d->job);
-    enum dr_code rc = dr_cli_run_job(c, json_incref(d->job), "job", exit_out, err);
+    enum dr_code rc = dr_cli_run_job(c, d->job, "job", exit_out, err);
     say_end(c, begin, rc, *exit_out);
     if (rc != DR_OK && d->log_file != NULL) { /* the caller prints the error on the screen */
         (void)snprintf(event, sizeof event, "%s failed", form->title);
@@ -142,20 +142,20 @@ static enum dr_code answer_or_run(struct dr_cli *c, const struct dr_draft *d, in
     return DR_OK;
 }
 
+static void dr_auto_draft(struct dr_draft *d)
+{
+    json_decref(d->job);
+    json_decref(d->given);
+    json_decref(d->config);
+}
+
 enum dr_code dr_cli_short_form(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
+    DR_AUTO(draft)
     struct dr_draft d = {.job = json_pack("{s:s}", "kind", c->command->kind->name),
                          .given = json_object(),
                          .is_dry_run = c->is_dry_run};
-    enum dr_code rc = build_job(c, &d, err);
-    if (rc == DR_OK) {
-        rc = open_log(c, &d, err);
-    }
-    if (rc == DR_OK) {
-        rc = answer_or_run(c, &d, exit_out, err);
-    }
-    json_decref(d.job);
-    json_decref(d.given);
-    json_decref(d.config);
-    return rc;
+    DR_TRY(build_job(c, &d, err));
+    DR_TRY(open_log(c, &d, err));
+    return answer_or_run(c, &d, exit_out, err);
 }

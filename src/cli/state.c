@@ -48,11 +48,9 @@ enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err 
     if (c->queue != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_named_resolve(c->state_url, &resolved, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_open_shared(resolved != NULL ? resolved : c->state_url, c->data_dir,
-                                  must_exist, &c->queue, err);
-    }
+    DR_TRY(dr_named_resolve(c->state_url, &resolved, err));
+    const enum dr_code rc = dr_queue_open_shared(resolved != NULL ? resolved : c->state_url,
+                                                 c->data_dir, must_exist, &c->queue, err);
     c->context.queue = c->queue;
     if (rc == DR_OK) {
         dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
@@ -68,10 +66,8 @@ enum dr_code dr_cli_check_state(struct dr_cli *c, bool is_dry_run, struct dr_err
     if (c->state_url == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = refuse_local_archives(c, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_open_state(c, is_dry_run, err);
-    }
+    DR_TRY(refuse_local_archives(c, err));
+    const enum dr_code rc = dr_cli_open_state(c, is_dry_run, err);
     if (rc == DR_NOT_FOUND && is_dry_run) {
         dr_err_clear(err);
         return DR_OK;

@@ -52,6 +52,23 @@ static enum dr_code report_migration(const struct dr_cli *c, json_t *result, str
     return DR_OK;
 }
 
+static enum dr_code confirm_and_migrate(struct dr_cli *c, struct dr_migration *m,
+                                        json_t **result_out, struct dr_err *err)
+{
+    DR_TRY(dr_cli_check_state(c, c->is_dry_run, err));
+    if (!c->is_dry_run && !dr_queue_is_closed(m->from)) {
+        char what[DR_REASON_BYTES];
+        (void)snprintf(
+            what, sizeof what,
+            "This moves the operations of %s to %s, and closes the folder's queue for good.",
+            c->data_dir, dr_queue_place(c->queue));
+        DR_TRY(dr_cli_confirm(c, what, "migrate", err));
+    }
+    m->to = c->queue;
+    c->place = DR_AT_NOTHING;
+    return dr_migrate(m, result_out, err);
+}
+
 enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_migration m = {
@@ -63,23 +80,8 @@ enum dr_code dr_cli_state_migrate(struct dr_cli *c, int *exit_out, struct dr_err
                        "s3://BUCKET/PREFIX");
     }
     c->place = DR_AT_DATA;
-    enum dr_code rc = dr_queue_open_to_migrate(c->data_dir, &m.from, err);
-    if (rc == DR_OK) {
-        rc = dr_cli_check_state(c, c->is_dry_run, err);
-    }
-    if (rc == DR_OK && !c->is_dry_run && !dr_queue_is_closed(m.from)) {
-        char what[DR_REASON_BYTES];
-        (void)snprintf(
-            what, sizeof what,
-            "This moves the operations of %s to %s, and closes the folder's queue for good.",
-            c->data_dir, dr_queue_place(c->queue));
-        rc = dr_cli_confirm(c, what, "migrate", err);
-    }
-    if (rc == DR_OK) {
-        m.to = c->queue;
-        c->place = DR_AT_NOTHING;
-        rc = dr_migrate(&m, &result, err);
-    }
+    DR_TRY(dr_queue_open_to_migrate(c->data_dir, &m.from, err));
+    const enum dr_code rc = confirm_and_migrate(c, &m, &result, err);
     dr_queue_close(m.from);
     return rc == DR_OK ? report_migration(c, result, err) : rc;
 }

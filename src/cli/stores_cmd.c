@@ -10,10 +10,9 @@ static enum dr_code connect_to(const char *name, struct dr_err *err)
 {
     struct dr_store *store = NULL;
     struct dr_store_identity identity;
-    enum dr_code rc = dr_store_open(name, &store, err);
-    if (rc == DR_OK) { /* some stores connect only when they are first used */
-        rc = dr_store_identify(store, NULL, &identity, err);
-    }
+    DR_TRY(dr_store_open(name, &store, err));
+    /* Some stores connect only when they are first used. */
+    const enum dr_code rc = dr_store_identify(store, NULL, &identity, err);
     dr_store_close(store);
     return rc;
 }
@@ -51,7 +50,9 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_t *store;
     DR_AUTO(json) json_t *answer = dr_named_list();
     json_t *list = json_object_get(answer, "stores");
-    enum dr_code rc = list == NULL ? dr_fail_text(err) : DR_OK;
+    if (list == NULL) {
+        return dr_fail_text(err);
+    }
     json_array_foreach(list, i, store)
     {
         struct dr_err why = {0};
@@ -61,12 +62,9 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
         if (found != DR_OK) {
             *exit_out = (int)dr_exit_of(found, DR_AT_STORE);
         }
-        if (json_object_set_new(store, "error",
-                                found == DR_OK ? json_null() : dr_show_text_json(why.msg)) != 0) {
-            rc = dr_fail_text(err);
-        }
+        DR_TRY(dr_json_set(store, "error",
+                           found == DR_OK ? json_null() : dr_show_text_json(why.msg), err));
     }
-    DR_TRY(rc);
     if (c->is_json) {
         return dr_cli_put_json(json_incref(answer), err);
     }

@@ -23,35 +23,23 @@ static const char *const formats[FORMAT_COUNT] = {"json", "html"};
 static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json_t **people_out,
                            json_t **out, struct dr_err *err)
 {
-    struct dr_subject_map *map = NULL;
-    json_t *words = NULL, *given = NULL;
-    enum dr_code rc = dr_cli_take_words(c, &words, err);
-    if (rc == DR_OK) {
-        rc =
-            dr_subject_people_given(words, dr_args_text(c->args, "people-from", NULL), &given, err);
+    DR_AUTO(subject_map) struct dr_subject_map *map = NULL;
+    DR_AUTO(json) json_t *words = NULL;
+    DR_AUTO(json) json_t *given = NULL;
+    DR_TRY(dr_cli_take_words(c, &words, err));
+    DR_TRY(dr_subject_people_given(words, dr_args_text(c->args, "people-from", NULL), &given, err));
+    DR_TRY(dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err));
+    DR_TRY(dr_subject_people_read(map, given, dr_args_text(c->args, "identity", NULL), people_out,
+                                  err));
+    if (detail == DR_SUBJECT_ITEMS && json_array_size(*people_out) > 1) {
+        return dr_fail(err, DR_USAGE, "a report is about one person; give each identity once");
     }
-    if (rc == DR_OK) {
-        rc = dr_subject_map_load(dr_args_text(c->args, "map", NULL), &map, err);
+    struct dr_err why = {0};
+    if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
+        dr_cli_say(c, "warning: earlier archives are not searched: %s", why.msg);
     }
-    if (rc == DR_OK) {
-        rc = dr_subject_people_read(map, given, dr_args_text(c->args, "identity", NULL), people_out,
-                                    err);
-    }
-    if (rc == DR_OK && detail == DR_SUBJECT_ITEMS && json_array_size(*people_out) > 1) {
-        rc = dr_fail(err, DR_USAGE, "a report is about one person; give each identity once");
-    }
-    if (rc == DR_OK) {
-        struct dr_err why = {0};
-        if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
-            dr_cli_say(c, "warning: earlier archives are not searched: %s", why.msg);
-        }
-        c->place = DR_AT_STORE;
-        rc = dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
-    }
-    dr_subject_map_destroy(map);
-    json_decref(given);
-    json_decref(words);
-    return rc;
+    c->place = DR_AT_STORE;
+    return dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
 }
 
 static void warn(const struct dr_cli *c, const json_t *found)
@@ -71,19 +59,17 @@ static void warn(const struct dr_cli *c, const json_t *found)
 
 static enum dr_code find(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *people = NULL, *found = NULL;
+    DR_AUTO(json) json_t *people = NULL;
+    DR_AUTO(json) json_t *found = NULL;
     struct dr_str text = {0};
-    enum dr_code rc = search(c, DR_SUBJECT_COUNTS, &people, &found, err);
-    if (rc == DR_OK && c->is_json) {
-        rc = dr_cli_put_json(json_incref(found), err);
-    } else if (rc == DR_OK) {
-        dr_subject_print_places(found, &text);
-        dr_cli_put_text(&text);
-        warn(c, found);
+    DR_TRY(search(c, DR_SUBJECT_COUNTS, &people, &found, err));
+    if (c->is_json) {
+        return dr_cli_put_json(json_incref(found), err);
     }
-    json_decref(found);
-    json_decref(people);
-    return rc;
+    dr_subject_print_places(found, &text);
+    dr_cli_put_text(&text);
+    warn(c, found);
+    return DR_OK;
 }
 
 /* ---- the report ---- */
@@ -152,34 +138,25 @@ static enum dr_code export_report(struct dr_cli *c, int *exit_out, struct dr_err
     char when[WHEN_BYTES];
     const char *folder = dr_args_text(c->args, "output", NULL);
     const char *format = dr_args_text(c->args, "format", formats[0]);
-    json_t *people = NULL, *found = NULL;
-    struct dr_str text = {0};
+    DR_AUTO(json) json_t *people = NULL;
+    DR_AUTO(json) json_t *found = NULL;
+    DR_AUTO(str) struct dr_str text = {0};
     if (strcmp(format, formats[0]) != 0 && strcmp(format, formats[1]) != 0) {
         return dr_fail(err, DR_USAGE, "--format is json or html");
     }
-    enum dr_code rc = search(c, DR_SUBJECT_ITEMS, &people, &found, err);
-    if (rc != DR_OK) {
-        json_decref(people);
-        return rc;
-    }
+    DR_TRY(search(c, DR_SUBJECT_ITEMS, &people, &found, err));
     DR_AUTO(json)
     json_t *report = json_pack("{s:O, s:s, s:O}", "about", json_array_get(people, 0), "created_at",
                                dr_wall_text(dr_wall_now(), when, sizeof when), "places",
                                json_object_get(found, "places"));
     warn(c, found);
-    rc = report == NULL ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err);
-    if (rc == DR_OK && folder != NULL) {
-        rc = write_files(c, report, folder, err);
-    } else if (rc == DR_OK) {
-        rc = render(report, format, &text, err);
-        if (rc == DR_OK) {
-            dr_cli_put_text(&text);
-        }
-        dr_str_fini(&text);
+    DR_TRY(report == NULL ? dr_fail_text(err) : dr_cli_audit_rows(c, 0, err));
+    if (folder != NULL) {
+        return write_files(c, report, folder, err);
     }
-    json_decref(found);
-    json_decref(people);
-    return rc;
+    DR_TRY(render(report, format, &text, err));
+    dr_cli_put_text(&text);
+    return DR_OK;
 }
 
 static const struct dr_option find_options[] = {DR_OPTIONS_SUBJECT, {0}};

@@ -144,20 +144,21 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = NULL;
-    enum dr_code rc = read_tables(c, &list, err);
-    const json_t *t = rc == DR_OK ? find(list, c->word[0]) : NULL;
+    const enum dr_code rc = read_tables(c, &list, err);
     c->place = DR_AT_NOTHING;
-    if (rc == DR_OK && t == NULL) {
-        rc =
-            dr_fail(err, DR_NOT_FOUND,
-                    "there is no sharded table \"%s\"; drover table status lists them", c->word[0]);
+    DR_TRY(rc);
+    const json_t *t = find(list, c->word[0]);
+    if (t == NULL) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "there is no sharded table \"%s\"; drover table status lists them",
+                       c->word[0]);
     }
     if (strcmp(dr_json_get_string(t, "routing"), "front") == 0) {
-        rc = dr_fail(err, DR_REFUSED, "table %s: " DR_TABLE_FRONT_ROUTES, c->word[0]);
+        return dr_fail(err, DR_REFUSED, "table %s: " DR_TABLE_FRONT_ROUTES, c->word[0]);
     }
     const json_t *shards = json_object_get(t, "shards");
-    json_t *answer = rc == DR_OK ? json_array() : NULL;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids); i++) {
+    DR_AUTO(json) json_t *answer = json_array();
+    for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         uint32_t n = dr_table_route((uint32_t)json_array_size(shards), id, strlen(id));
         json_t *shard = json_array_get(shards, n);
@@ -165,15 +166,9 @@ static enum dr_code route_here(struct dr_cli *c, const json_t *ids, json_t **out
             json_pack("{s:s,s:i,s:O,s:O,s:O}", "id", id, "shard", (int)n, "table",
                       json_object_get(shard, "table"), "holders", json_object_get(shard, "holders"),
                       "version", json_object_get(t, "version"));
-        if (json_array_append_new(answer, one) != 0) {
-            rc = dr_fail_text(err);
-        }
+        DR_TRY(dr_json_add(answer, one, err));
     }
-    if (rc != DR_OK) {
-        json_decref(answer);
-        return rc;
-    }
-    *out = answer;
+    *out = json_incref(answer);
     return DR_OK;
 }
 
@@ -198,19 +193,15 @@ static const char *holder_text(const json_t *holder)
 
 enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     size_t i;
     json_t *one;
-    json_t *ids = NULL;
-    enum dr_code rc = dr_cli_ids(c, &ids, err);
-    if (rc == DR_OK) {
-        rc = c->server != NULL ? route_there(c, ids, &answer, err)
-                               : route_here(c, ids, &answer, err);
-    }
-    json_decref(ids);
-    DR_TRY(rc);
+    DR_AUTO(json) json_t *ids = NULL;
+    DR_TRY(dr_cli_ids(c, &ids, err));
+    DR_TRY(c->server != NULL ? route_there(c, ids, &answer, err)
+                             : route_here(c, ids, &answer, err));
     if (c->is_json) {
-        return dr_cli_put_json(answer, err);
+        return dr_cli_put_json(json_incref(answer), err);
     }
     json_array_foreach(answer, i, one)
     {
@@ -225,6 +216,5 @@ enum dr_code dr_cli_table_route(struct dr_cli *c, int *exit_out, struct dr_err *
         }
         (void)putchar('\n');
     }
-    json_decref(answer);
     return DR_OK;
 }

@@ -301,63 +301,64 @@ static void log_unit_warnings(const struct dr_args *a, struct dr_log *log)
     }
 }
 
+static enum dr_code purge_watching(struct dr_cli *c, const struct given *g,
+                                   struct dr_tokenserver *purge, struct dr_err *err)
+{
+    struct dr_tokenserver_result result = {0};
+    struct hold_watch watch = {.cli = c, .url = g->database_url};
+    enum dr_code rc = DR_OK;
+    dr_cli_become_graceful(c);
+    if (look_at_holds(&watch) == DR_OK) {
+        rc = dr_tokenserver_run(purge, is_asked_to_stop, &watch, &result, err);
+    }
+    if (watch.why.code != DR_OK) {
+        return dr_fail(err, watch.why.code, "%s", watch.why.msg);
+    }
+    DR_TRY(rc);
+    c->place = DR_AT_NOTHING;
+    return put_result(c, &result, err);
+}
+
 static enum dr_code run_purge(struct dr_cli *c, struct given *g, int *exit_out, struct dr_err *err)
 {
     struct dr_log *log = NULL;
     struct dr_statsd *statsd = NULL;
     struct dr_tokenserver *purge = NULL;
-    struct dr_tokenserver_result result = {0};
-    enum dr_code rc = make_log(c, &log, err);
-    if (rc == DR_OK) {
-        log_unit_warnings(c->args, log);
-        g->options.ca_file = choose_authorities(c->args, log);
-        make_statsd(c, log, &statsd);
-    }
-    if (rc == DR_OK && g->options.override_node != NULL && !g->options.is_forced) {
+    DR_TRY(make_log(c, &log, err));
+    log_unit_warnings(c->args, log);
+    g->options.ca_file = choose_authorities(c->args, log);
+    make_statsd(c, log, &statsd);
+    if (g->options.override_node != NULL && !g->options.is_forced) {
         dr_log_event(log, DR_LOG_WARN, "--override_node does nothing without --force");
     }
+    c->place = DR_AT_STORE;
+    enum dr_code rc = dr_tokenserver_create(&g->options, log, statsd, &purge, err);
     if (rc == DR_OK) {
-        c->place = DR_AT_STORE;
-        rc = dr_tokenserver_create(&g->options, log, statsd, &purge, err);
+        rc = purge_watching(c, g, purge, err);
     }
-    if (rc == DR_OK) {
-        dr_cli_become_graceful(c);
-        struct hold_watch watch = {.cli = c, .url = g->database_url};
-        if (look_at_holds(&watch) == DR_OK) {
-            rc = dr_tokenserver_run(purge, is_asked_to_stop, &watch, &result, err);
-        }
-        rc = watch.why.code == DR_OK ? rc : dr_fail(err, watch.why.code, "%s", watch.why.msg);
-        c->place = rc == DR_OK ? DR_AT_NOTHING : c->place;
-    }
-    if (rc == DR_OK) {
-        rc = put_result(c, &result, err);
-    }
-    rc = log == NULL ? rc : log_ending(c, log, rc, exit_out, err);
+    rc = log_ending(c, log, rc, exit_out, err);
     dr_tokenserver_destroy(purge);
     dr_statsd_destroy(statsd);
     dr_log_destroy(log);
     return rc;
 }
 
+static void dr_auto_given(struct given *g)
+{
+    dr_text_wipe(g->secret);
+    dr_text_wipe(g->database_url);
+}
+
 static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct given g = {0};
+    DR_AUTO(given) struct given g = {0};
     dr_tokenserver_options_default(&g.options);
-    enum dr_code rc = take_options(c->args, &g.options, err);
-    if (rc == DR_OK) {
-        rc = take_secret(c, &g, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_database(c, &g, err);
-    }
-    if (rc == DR_OK) {
-        g.options.secret = g.secret;
-        g.options.database_url = g.database_url;
-        rc = run_purge(c, &g, exit_out, err);
-    }
-    dr_text_wipe(g.secret);
-    dr_text_wipe(g.database_url);
-    return rc;
+    DR_TRY(take_options(c->args, &g.options, err));
+    DR_TRY(take_secret(c, &g, err));
+    DR_TRY(take_database(c, &g, err));
+    g.options.secret = g.secret;
+    g.options.database_url = g.database_url;
+    return run_purge(c, &g, exit_out, err);
 }
 #endif
 

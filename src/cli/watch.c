@@ -80,7 +80,6 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
                               struct dr_err *err)
 {
     struct table t = {.queue = c->queue, .is_json = c->is_json, .now = dr_wall_now()};
-    dr_str_init(&t.text);
     if (!t.is_json) {
         dr_str_add(&t.text, before);
         dr_show_op_head(&t.text);
@@ -111,21 +110,18 @@ static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *er
         return dr_cli_print_ops(c, "", &c->served->is_moving, err);
     }
     DR_TRY(c->server != NULL ? DR_OK : dr_cli_queue(c, true, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
+    for (;;) {
         if (c->server != NULL) {
             (void)fputs(clear, stdout); /* it stays in the buffer until the table follows */
-            rc = dr_cli_forward(c, &is_moving, exit_out, err);
-        } else {
-            rc = dr_cli_print_ops(c, clear, &is_moving, err);
         }
+        const enum dr_code rc = c->server != NULL ? dr_cli_forward(c, &is_moving, exit_out, err)
+                                                  : dr_cli_print_ops(c, clear, &is_moving, err);
         (void)fflush(stdout);
-        if (!is_moving || ferror(stdout) != 0) {
-            break;
+        if (rc != DR_OK || !is_moving || ferror(stdout) != 0) {
+            return rc;
         }
         (void)dr_wait_ms(ms, NULL, NULL);
     }
-    return rc;
 }
 
 enum dr_code dr_cli_watch(struct dr_cli *c, int *exit_out, struct dr_err *err)

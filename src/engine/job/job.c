@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json_build.h"
 #include "base/json_scan.h"
 #include "base/mem.h"
 #include "base/named.h"
@@ -30,21 +31,16 @@ enum { URL_BYTES = 512, HASH_BYTES = 17 };
  * later. */
 static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
 {
+    json_t *merged = json_copy(job);
     json_t *own = json_object_get(job, "tuning");
     if (rules->defaults == NULL || !json_is_object(job) || (own != NULL && !json_is_object(own))) {
-        return json_copy(job);
+        return merged;
     }
-    json_t *merged = json_copy(job);
     json_t *tuning = json_copy((json_t *)rules->defaults);
-    if (merged == NULL || (own != NULL && json_object_update(tuning, own) != 0)) {
-        json_decref(tuning);
-        json_decref(merged);
-        return NULL;
+    if (own != NULL) {
+        (void)json_object_update(tuning, own);
     }
-    if (json_object_set_new(merged, "tuning", tuning) != 0) {
-        json_decref(merged);
-        return NULL;
-    }
+    dr_json_put(&merged, "tuning", tuning);
     return merged;
 }
 
@@ -111,30 +107,32 @@ static enum dr_code check_command(const struct dr_session *s, const struct dr_pl
     return rc;
 }
 
+static enum dr_code check_steps(const struct dr_session *s, struct dr_plan_iter *steps,
+                                struct dr_err *err)
+{
+    for (;;) {
+        struct dr_plan_step step;
+        bool has_step = false;
+        DR_TRY(dr_plan_next(steps, &step, &has_step, err));
+        if (!has_step) {
+            return DR_OK;
+        }
+        DR_TRY(check_command(s, &step, step.query, "command", err));
+        DR_TRY(check_command(s, &step, step.rollback_query, "rollback command", err));
+        DR_TRY(check_command(s, &step, step.cleanup, "cleanup command", err));
+    }
+}
+
 /* Checks the rollback commands of an atomic operation now, so that none turns out invalid when it
  * is needed. */
 static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 {
     struct dr_plan_iter *it = NULL;
-    struct dr_plan_step step;
-    bool has = true;
     if (!dr_plan_is_atomic(p->plan)) {
         return DR_OK;
     }
     dr_plan_begin(p->plan, &it);
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && has) {
-        rc = dr_plan_next(it, &step, &has, err);
-        if (rc == DR_OK && has) {
-            rc = check_command(&p->session, &step, step.query, "command", err);
-        }
-        if (rc == DR_OK && has) {
-            rc = check_command(&p->session, &step, step.rollback_query, "rollback command", err);
-        }
-        if (rc == DR_OK && has) {
-            rc = check_command(&p->session, &step, step.cleanup, "cleanup command", err);
-        }
-    }
+    const enum dr_code rc = check_steps(&p->session, it, err);
     dr_plan_end(it);
     return rc;
 }
@@ -271,7 +269,7 @@ struct texts {
     char *store_url; /* NULL: the request's */
 };
 
-static void free_texts(struct texts *t)
+static void dr_auto_texts(struct texts *t)
 {
     dr_free(t->request);
     dr_free(t->summary);
@@ -299,14 +297,13 @@ static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, ch
 static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, struct texts *t,
                                struct dr_err *err)
 {
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     bool has_failed = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
     t->tuning = tuning != NULL ? dr_json_text(tuning) : NULL;
-    json_decref(summary);
     has_failed = has_failed || t->request == NULL || t->summary == NULL || t->tuning == NULL;
     return has_failed ? dr_fail_text(err) : DR_OK;
 }
@@ -315,17 +312,12 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
 static enum dr_code lend_passwords(const struct dr_request *r, struct texts *t, struct dr_err *err)
 {
     struct dr_request hidden = *r;
-    hidden.json = json_copy(r->json);
-    enum dr_code rc =
-        hidden.json == NULL ? dr_fail_text(err) : dr_logins_hide(hidden.json, true, err);
-    if (rc == DR_OK) {
-        dr_free(t->request);
-        t->request = dr_request_json_text(&hidden);
-        rc = t->request == NULL ? dr_fail_text(err)
-                                : dr_named_lend(r->store_url, &t->store_url, err);
-    }
-    json_decref(hidden.json);
-    return rc;
+    DR_AUTO(json) json_t *job = json_copy(r->json);
+    hidden.json = job;
+    DR_TRY(dr_logins_hide(job, true, err));
+    dr_free(t->request);
+    t->request = dr_request_json_text(&hidden);
+    return t->request == NULL ? dr_fail_text(err) : dr_named_lend(r->store_url, &t->store_url, err);
 }
 
 /* The queue asks for steps only when it inserts the operation, not for a known key. */
@@ -376,14 +368,13 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
 {
     char hash[HASH_BYTES];
     char hashed_key[DR_SECRECY_HASH_BYTES] = "";
-    enum dr_code rc = dr_queue_find_key(q, key, op_id_out, err);
-    if (rc == DR_OK && *op_id_out == 0) {
-        rc = dr_secrecy_hash(q, key, hashed_key, err);
+    DR_TRY(dr_queue_find_key(q, key, op_id_out, err));
+    if (*op_id_out == 0) {
+        DR_TRY(dr_secrecy_hash(q, key, hashed_key, err));
     }
     if (hashed_key[0] != '\0') {
-        rc = dr_queue_find_key(q, hashed_key, op_id_out, err);
+        DR_TRY(dr_queue_find_key(q, hashed_key, op_id_out, err));
     }
-    DR_TRY(rc);
     if (*op_id_out == 0) {
         return DR_OK;
     }
@@ -424,27 +415,20 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
                           enum dr_error_source *place_out, struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    struct texts t = {0};
+    DR_AUTO(texts) struct texts t = {0};
     struct feed feed = {0};
     char asked[HASH_BYTES];
     bool is_irreversible = dr_plan_is_irreversible(p->plan);
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc =
-        hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err);
-    if (rc == DR_OK && r->why_alone != NULL) {
-        rc = dr_each_unsettled_op(q, refuse_unfinished, p->request, err);
+    DR_TRY(hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err));
+    if (r->why_alone != NULL) {
+        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, p->request, err));
     }
-    if (rc == DR_OK) {
-        rc = make_texts(p, asked, &t, err);
-    }
-    if (rc == DR_OK && dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
+    DR_TRY(make_texts(p, asked, &t, err));
+    if (dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {
         feed.secret_job = r->json;
-        rc = lend_passwords(r, &t, err);
+        DR_TRY(lend_passwords(r, &t, err));
     }
-    if (rc != DR_OK) {
-        goto out;
-    }
-    dr_plan_begin(p->plan, &feed.steps);
     const struct dr_put fields = {
         .kind = r->kind->name,
         .target = dr_request_target(r),
@@ -470,17 +454,12 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
         .parent_step = put->parent_step,
     };
     *place_out = DR_AT_DATA;
-    rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
-    if (rc == DR_OK && !feed.is_asked) {
-        rc = check_same(q, *op_id_out, put->key, asked, err);
-    }
+    dr_plan_begin(p->plan, &feed.steps);
+    const enum dr_code rc = put_marked(q, p->plan, &fields, &feed, op_id_out, err);
+    dr_plan_end(feed.steps);
     if (is_repeated_out != NULL) {
         *is_repeated_out = !feed.is_asked;
     }
-out:
-    if (feed.steps != NULL) {
-        dr_plan_end(feed.steps);
-    }
-    free_texts(&t);
-    return rc;
+    DR_TRY(rc);
+    return feed.is_asked ? DR_OK : check_same(q, *op_id_out, put->key, asked, err);
 }

@@ -40,6 +40,11 @@ DR_MUST enum dr_code dr_look_query(const struct dr_rows *rows, const struct dr_l
                                    struct dr_rows_query *out, struct dr_err *err);
 void dr_look_query_fini(struct dr_rows_query *query);
 
+static inline void dr_auto_look_query(struct dr_rows_query *p)
+{
+    dr_look_query_fini(p);
+}
+
 /* [{"table", "engine", "root": BOOL, "key": [NAME], "columns": [{"name", "type", "logical"}],
  *   "rows": COUNT}] */
 DR_MUST enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct dr_err *err);

@@ -157,8 +157,8 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
                               enum dr_error_source *place_out, struct dr_err *err)
 {
     const char *url = request->dest_url;
-    char *text = NULL;
-    json_t *job = NULL;
+    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     if (url == NULL && !request->keeps_dest) {
         return DR_OK;
     }
@@ -167,20 +167,18 @@ static enum dr_code take_dest(struct dr_rollback *r, const struct dr_rollback_re
                        request->keeps_dest ? "cannot be used with keep_dest"
                                            : "an SQLite file needs its full path");
     }
-    enum dr_code rc = dr_secrecy_request(r->queue, r->op.id, &text, err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err);
+    DR_TRY(dr_secrecy_request(r->queue, r->op.id, &text, err));
+    if (text != NULL) {
+        DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err));
     }
-    dr_free(text);
-    if (rc == DR_OK && json_object_get(job, "dest") == NULL) {
-        rc = dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
-                     url != NULL ? "dest" : "keep_dest", r->op.id);
+    if (json_object_get(job, "dest") == NULL) {
+        return dr_fail(err, DR_INPUT, "%s: operation %" PRId64 " has no history table",
+                       url != NULL ? "dest" : "keep_dest", r->op.id);
     }
-    if (rc != DR_OK || url == NULL) {
-        json_decref(job);
-        return rc;
+    if (url == NULL) {
+        return DR_OK;
     }
-    r->job = job;
+    r->job = json_incref(job);
     *place_out = DR_AT_STORE;
     return json_object_set_new(job, "dest", json_string(url)) == 0 ? check_dest(r, err)
                                                                    : dr_fail_text(err);
@@ -210,9 +208,8 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
                        "what it has restored, run a new purge",
                        op->id);
     }
-    enum dr_code rc = dr_queue_undo_facts(r->queue, op->id, &facts, err);
+    DR_TRY(dr_queue_undo_facts(r->queue, op->id, &facts, err));
     r->fit = facts.fit;
-    DR_TRY(rc);
     *place_out = DR_AT_NOTHING;
     DR_TRY(merge_fit(r, request, err));
     if (op->archive_until != 0 && !op->is_archive_expired) {
@@ -229,7 +226,7 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
                               enum dr_error_source *place_out, struct dr_err *err)
 {
     struct dr_rollback_request stored = *request;
-    json_t *home = NULL;
+    DR_AUTO(json) json_t *home = NULL;
     *r = (struct dr_rollback){.queue = q,
                               .context = context,
                               .op = *op,
@@ -245,17 +242,13 @@ enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,
     DR_AUTO(json)
     json_t *urls = json_pack("{s:s*, s:s*}", "store", stored.url, "dest", request->dest_url);
     *place_out = DR_AT_NOTHING;
-    enum dr_code rc = urls == NULL ? dr_fail_text(err) : dr_logins_record_names(urls, err);
-    if (rc == DR_OK && dr_queue_is_shared(q)) {
-        rc = dr_logins_hide(urls, true, err);
+    DR_TRY(urls == NULL ? dr_fail_text(err) : dr_logins_record_names(urls, err));
+    if (dr_queue_is_shared(q)) {
+        DR_TRY(dr_logins_hide(urls, true, err));
     }
     stored.url = dr_json_get_text(urls, "store");
     stored.dest_url = dr_json_get_text(urls, "dest");
-    if (rc == DR_OK) {
-        rc = check_request(r, &stored, place_out, err);
-    }
-    json_decref(home);
-    return rc;
+    return check_request(r, &stored, place_out, err);
 }
 
 void dr_rollback_fini(struct dr_rollback *r)
@@ -278,11 +271,8 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     }
     dr_custody_compare_mark(r->queue, true);
     DR_TRY(r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_custody_catch_up(r->queue, &r->op, err)) != DR_OK) {
-        return rc;
-    }
-    char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
+    DR_TRY(dr_custody_catch_up(r->queue, &r->op, err));
+    DR_AUTO(free) char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
     if (r->has_new_fit && fit == NULL) {
         return dr_fail_text(err);
     }
@@ -293,10 +283,7 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
                                           .dest_url = dr_json_get_text(r->job, "dest"),
                                           .by = by,
                                           .reason = reason};
-    rc = dr_queue_rollback(r->queue, r->op.id, &wish, err);
-    if (rc == DR_OK) {
-        dr_custody_leave_mark(r->queue);
-    }
-    dr_free(fit);
-    return rc;
+    DR_TRY(dr_queue_rollback(r->queue, r->op.id, &wish, err));
+    dr_custody_leave_mark(r->queue);
+    return DR_OK;
 }

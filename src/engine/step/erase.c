@@ -19,8 +19,8 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     struct dr_lease *l = run->lease;
     DR_TRY(dr_step_parse(run, err));
     if (run->spec.range.partition != NULL) {
-        run->way = dr_step_way_partition();
-        return run->way->begin(run, err);
+        run->ops = dr_step_ops_partition();
+        return run->ops->begin(run, err);
     }
     if (l->mark.cursor_len > DR_CURSOR_BYTES_MAX) {
         return dr_fail(err, DR_CORRUPT, "step %" PRId64 ": a stored cursor of %zu bytes",
@@ -132,8 +132,7 @@ static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tall
     }
     dr_err_clear(err);
     dr_ahead_join(run);
-    rc = dr_step_note_partial(run, DR_REMOTE_PATIENTLY, err);
-    DR_TRY(rc);
+    DR_TRY(dr_step_note_partial(run, DR_REMOTE_PATIENTLY, err));
     DR_TRY(run->env->still_mine(run->env->arg, err));
     return dr_store_erase(store, &run->spec.range, run->env->batch, tally, err);
 }
@@ -213,6 +212,25 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
     return rc;
 }
 
+/* Erases the batch that the scan has read. */
+static enum dr_code erase_scanned(struct dr_step_run *run, const struct dr_budget *budget,
+                                  bool is_sent, struct dr_step_report *report, struct dr_err *err)
+{
+    const struct dr_batch *b = run->env->batch;
+    bool is_taken = false;
+    DR_TRY(dr_step_erase_groups(run, budget, report, &is_taken, err));
+    if (is_taken || b->count == 0) {
+        return DR_OK;
+    }
+    if (run->move != NULL) {
+        return move_items(run, report, err);
+    }
+    if (is_remote(run)) {
+        DR_TRY(dr_ahead_secure(run, budget, is_sent, err));
+    }
+    return b->count > 0 ? erase_items(run, report, err) : DR_OK;
+}
+
 static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget *budget,
                                 struct dr_step_report *report, struct dr_err *err)
 {
@@ -221,19 +239,18 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     bool is_look = budget->items_max == 0;
     own.items_max = is_look ? 1 : budget->items_max;
     own.with_values = run->spec.with_archive || run->spec.range.mask != NULL;
-    enum dr_code rc = run->has_open_frame ? dr_step_resolve_open_frames(run, err) : DR_OK;
-    bool is_taken = false;
-    if (rc == DR_OK) {
-        rc = dr_step_enter_slice(run, err);
+    if (run->has_open_frame) {
+        DR_TRY(dr_step_resolve_open_frames(run, err));
     }
+    bool is_taken = false;
+    DR_TRY(dr_step_enter_slice(run, err));
     /* A take would hold its locks while the history table or the bucket is written. */
-    if (rc == DR_OK && !is_look && run->move == NULL && !is_remote(run)) {
-        rc = take_items(run, &own, report, &is_taken, err);
+    if (!is_look && run->move == NULL && !is_remote(run)) {
+        DR_TRY(take_items(run, &own, report, &is_taken, err));
     }
     if (is_taken) {
         return advance(run, report, err);
     }
-    DR_TRY(rc);
     DR_TRY(
         dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
     const bool is_sent = dr_ahead_take(run, budget, report);
@@ -257,25 +274,20 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     }
     report->read = b->looked > b->count ? b->looked : b->count;
     report->bytes = b->bytes;
-    rc = dr_step_erase_groups(run, &own, report, &is_taken, err);
-    if (rc == DR_OK && !is_taken && b->count > 0 && run->move == NULL && is_remote(run)) {
-        rc = dr_ahead_secure(run, &own, is_sent, err);
-    }
-    if (rc == DR_OK && !is_taken && b->count > 0) {
-        rc = run->move != NULL ? move_items(run, report, err) : erase_items(run, report, err);
-    }
+    const enum dr_code rc = erase_scanned(run, &own, is_sent, report, err);
     /* Generated keys need not have been there: their absence says nothing. */
     if (rc == DR_UNKNOWN && !run->spec.with_archive && run->move == NULL &&
         run->spec.range.access != DR_BY_KEYS) {
         await_outcome(run);
         run->lease->mark.done += count_absent(run);
     }
-    return rc == DR_OK ? advance(run, report, err) : rc;
+    DR_TRY(rc);
+    return advance(run, report, err);
 }
 
-const struct step_ops *dr_step_way_erase(void)
+const struct step_ops *dr_step_ops_erase(void)
 {
-    static const struct step_ops way = {
+    static const struct step_ops ops = {
         .name = "erase", .begin = begin_erase, .batch = batch_erase};
-    return &way;
+    return &ops;
 }

@@ -20,12 +20,12 @@ static enum dr_code find_copies(void *arg, const char *collection, const json_t 
                                 struct dr_err *err)
 {
     struct dr_step_run *run = arg;
-    const enum dr_code rc = run->copies != NULL
-                                ? DR_OK
-                                : dr_undo_find_copies(run->env->queue, run->lease->op_id,
-                                                      collection, &run->copies, err);
+    if (run->copies == NULL) {
+        DR_TRY(
+            dr_undo_find_copies(run->env->queue, run->lease->op_id, collection, &run->copies, err));
+    }
     *out = run->copies;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code put_back(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
@@ -44,18 +44,18 @@ static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *
 {
     struct dr_progress_mark *m = &run->lease->mark;
     uint64_t frames = dr_archive_frame_count(run->reader);
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = m->archive_frames; rc == DR_OK && m->undo_position == 0 && n < frames; n++) {
-        rc = dr_step_resolve_frame(run, run->reader, n, err);
+    for (uint64_t n = m->archive_frames; m->undo_position == 0 && n < frames; n++) {
+        const enum dr_code rc = dr_step_resolve_frame(run, run->reader, n, err);
         if (rc == DR_NOT_FOUND || rc == DR_CONFLICT || rc == DR_UNSUPPORTED || rc == DR_CORRUPT) {
             const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
             m->done += frame.count - frame.stayed;
             m->archive_frames = n + 1;
             dr_err_clear(err);
-            rc = DR_OK;
+            continue;
         }
+        DR_TRY(rc);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Only placement matters here. The store itself deals with a table that has changed or gone. */
@@ -144,7 +144,7 @@ static bool is_chosen(const struct dr_step_run *run, uint64_t n, uint64_t item)
 
 static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
 {
-    const enum dr_code rc = dr_erasure_find_left_out(run->env, run->lease, &run->left_out, err);
+    DR_TRY(dr_erasure_find_left_out(run->env, run->lease, &run->left_out, err));
     for (size_t k = 0; k < run->left_out.frame_count; k++) {
         const struct dr_chosen_frame *f = &run->left_out.frame[k];
         const uint64_t items = dr_archive_frame_at(run->reader, f->number).count;
@@ -156,61 +156,50 @@ static enum dr_code find_left_out(struct dr_step_run *run, struct dr_err *err)
     if (!dr_step_is_partial(run) && run->left_out_count > run->lease->mark.done) {
         run->left_out_count = run->lease->mark.done;
     }
-    return rc == DR_OK ? dr_erasure_count_left_out(run->env, run->lease, run->left_out_count, err)
-                       : rc;
+    return dr_erasure_count_left_out(run->env, run->lease, run->left_out_count, err);
 }
 
 static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_lease *l = run->lease;
     const struct dr_choice *choice = run->env->undo->choice;
-    enum dr_code rc = dr_step_parse(run, err);
-    if (rc == DR_OK && !run->spec.with_archive) {
-        rc = dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
+    DR_TRY(dr_step_parse(run, err));
+    if (!run->spec.with_archive) {
+        return dr_fail(err, DR_REFUSED, "step %" PRId64 " kept no archive", l->step_id);
     }
-    if (rc == DR_OK) {
-        rc = dr_later_look(run->env, l, err);
-    }
+    DR_TRY(dr_later_look(run->env, l, err));
     /* A later operation that has taken all its rows may have dropped the partition too. */
-    if (rc == DR_OK && run->spec.range.partition != NULL &&
+    if (run->spec.range.partition != NULL &&
         (l->mark.done == 0 || dr_later_count(run->env->undo) < l->mark.done)) {
-        rc = dr_step_remake_partition(run, err);
+        DR_TRY(dr_step_remake_partition(run, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_step_open_reader(run, &run->reader, err);
+    DR_TRY(dr_step_open_reader(run, &run->reader, err));
+    if (choice != NULL) {
+        aim_range(run);
+    } else {
+        DR_TRY(dr_step_reopen_frames(run->env, l, run->reader, err));
     }
-    if (rc == DR_OK) {
-        if (choice != NULL) {
-            aim_range(run);
-        } else {
-            rc = dr_step_reopen_frames(run->env, l, run->reader, err);
+    if (empties_history(run)) {
+        DR_TRY(dr_move_begin_undo(run, err));
+    }
+    if (dr_archive_frame_count(run->reader) > 0) {
+        if (choice == NULL || !choice->aim.is_copy) {
+            DR_TRY(check_layout(run, err));
         }
-    }
-    if (rc == DR_OK && empties_history(run)) {
-        rc = dr_move_begin_undo(run, err);
-    }
-    if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
-        rc = choice != NULL && choice->aim.is_copy ? DR_OK : check_layout(run, err);
-        if (rc == DR_OK) {
-            rc = dr_step_judge_range(run, run->reader, err);
+        DR_TRY(dr_step_judge_range(run, run->reader, err));
+        if (!dr_step_is_partial(run) && run->spec.range.partition == NULL) {
+            DR_TRY(resolve_last_frames(run, err));
         }
-        if (rc == DR_OK && !dr_step_is_partial(run) && run->spec.range.partition == NULL) {
-            rc = resolve_last_frames(run, err);
-        }
+        DR_TRY(find_left_out(run, err));
     }
-    if (rc == DR_OK && dr_archive_frame_count(run->reader) > 0) {
-        rc = find_left_out(run, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_undo_resume(run->env->undo, l->mark.undo_position, err);
-    }
+    DR_TRY(dr_undo_resume(run->env->undo, l->mark.undo_position, err));
     dr_step_offer_parts(run);
-    if (rc == DR_OK && l->op_uid[0] == '\0' && dr_url_is_file(l->store_url)) {
-        rc = show_restored_frames(run, err);
+    if (l->op_uid[0] == '\0' && dr_url_is_file(l->store_url)) {
+        DR_TRY(show_restored_frames(run, err));
     }
     run->spec.range.restore = &run->env->undo->restore;
-    l->needs_probe = l->needs_probe && rc != DR_OK;
-    return rc;
+    l->needs_probe = false;
+    return DR_OK;
 }
 
 /* --- counting ------------------------------------------------------------------------------------
@@ -244,8 +233,8 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
     const char *table = dr_step_frame_range(run).collection;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    DR_TRY(is_certain ? DR_OK : dr_seen_add_newer(&run->seen, run->reader, n, err));
     if (!is_certain) {
+        DR_TRY(dr_seen_add_newer(&run->seen, run->reader, n, err));
         DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
     }
     for (uint64_t i = 0; i < b->count; i++) {
@@ -371,8 +360,8 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withhe
     if ((f == NULL && !dr_later_has_frame(run->env->undo, n)) || b->count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && i < count && from < b->count; i++) {
+    DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
+    for (uint64_t i = 0; i < count && from < b->count; i++) {
         if (item[i].outcome == DR_ARCHIVE_STAYED || !is_chosen(run, n, i)) {
             continue;
         }
@@ -386,7 +375,7 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withhe
         from++;
     }
     b->count = kept;
-    return rc;
+    return DR_OK;
 }
 
 /* A dry run shows which of them are in the store, or in conflict. The others stay out. */
@@ -402,9 +391,9 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     range.restore = &trying;
     b.item = w->item;
     b.count = w->count;
-    const enum dr_code rc = dr_store_restore(run->env->session.store, &range, &b, &tally, err);
+    DR_TRY(dr_store_restore(run->env->session.store, &range, &b, &tally, err));
     uint64_t missing = w->count - tally.same;
-    for (uint64_t i = 0; rc == DR_OK && i < w->count; i++) {
+    for (uint64_t i = 0; i < w->count; i++) {
         const struct dr_reject *reject = w->item[i].reject;
         if (reject != NULL && dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
             dr_undo_list(undo, position, range.collection, reject);
@@ -412,12 +401,12 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
             missing--;
         }
     }
-    if (rc == DR_OK && missing > 0) {
+    if (missing > 0) {
         dr_undo_list_many(undo, position, range.collection, missing, w->reject);
         c->fate[dr_reject_fate(w->reject->cause)] += missing;
     }
     c->back += tally.same;
-    return rc;
+    return DR_OK;
 }
 
 static const char part_reason[] = "another part of the same file cannot come back";
@@ -433,8 +422,8 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
     const bool is_attached = dr_document_is_attached(b->schema);
     DR_AUTO(str) struct dr_str key = {0};
     uint64_t kept = 0;
-    enum dr_code rc = dr_step_try_batch(run, err);
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    DR_TRY(dr_step_try_batch(run, err));
+    for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *own = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
         const json_t *fate = json_object_getn(run->spoiled, dr_str_text(&key), key.len);
@@ -446,7 +435,15 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
         }
     }
     b->count = kept;
-    return rc;
+    return DR_OK;
+}
+
+static enum dr_code load_items(struct dr_step_run *run, uint64_t n, struct withheld group[2],
+                               struct dr_err *err)
+{
+    DR_TRY(load_chosen(run, n, err));
+    dr_erasure_clear_documents(run->env);
+    return leave_out(run, n, group, err);
 }
 
 static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct counts *c,
@@ -458,13 +455,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     }
     struct withheld withheld[4] = {0}; /* two for later operations, two for groups */
     DR_TRY(dr_step_find_spoiled(run, n, err));
-    enum dr_code rc = load_chosen(run, n, err);
-    if (rc == DR_OK) {
-        dr_erasure_clear_documents(run->env);
-    }
-    if (rc == DR_OK) {
-        rc = leave_out(run, n, withheld, err);
-    }
+    const enum dr_code rc = load_items(run, n, withheld, err);
     if (rc == DR_CORRUPT) {
         const struct dr_archive_frame frame = dr_archive_frame_at(run->reader, n);
         c->fate[DR_FATE_DAMAGED] = frame.count > 0 ? frame.count - frame.stayed : 1;
@@ -475,26 +466,30 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         dr_err_clear(err);
         return DR_OK;
     }
-    if (rc == DR_OK && json_object_size(run->spoiled) > 0) {
-        rc = withhold_spoiled(run, withheld + 2, err);
+    DR_TRY(rc);
+    if (json_object_size(run->spoiled) > 0) {
+        DR_TRY(withhold_spoiled(run, withheld + 2, err));
     }
-    if (rc == DR_OK && run->env->batch->count > 0) {
-        rc = restore_batch(run, n, c, report, err);
+    if (run->env->batch->count > 0) {
+        DR_TRY(restore_batch(run, n, c, report, err));
     }
     report->read = run->env->batch->count;
-    for (size_t i = 0; rc == DR_OK && i < sizeof withheld / sizeof withheld[0]; i++) {
-        rc = withheld[i].count > 0 ? count_withheld(run, &withheld[i], c, err) : DR_OK;
+    for (size_t i = 0; i < sizeof withheld / sizeof withheld[0]; i++) {
+        if (withheld[i].count > 0) {
+            DR_TRY(count_withheld(run, &withheld[i], c, err));
+        }
         report->read += withheld[i].count;
     }
     report->bytes = run->env->batch->bytes;
     report->items = c->written;
     uint64_t taken = 0;
-    if (rc == DR_OK && (rc = dr_step_take_back(run, n, &taken, err)) == DR_OK && taken > 0) {
+    DR_TRY(dr_step_take_back(run, n, &taken, err));
+    if (taken > 0) {
         dr_undo_list_many(run->env->undo, run->lease->mark.undo_position,
                           run->spec.range.collection, taken, &part_conflict);
         c->fate[DR_FATE_CONFLICT] += taken;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A table may have changed during the step, so its first and last frames are both compared. */
@@ -510,38 +505,24 @@ static enum dr_code compare_ends(struct dr_step_run *run, uint64_t frames, struc
     return rc;
 }
 
-static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budget *budget,
-                                  struct dr_step_report *report, struct dr_err *err)
+/* Restores the newest frame that is not back yet. The mark moves only after the lists are saved. */
+static enum dr_code restore_next(struct dr_step_run *run, uint64_t frames,
+                                 struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_progress_mark *m = &run->lease->mark;
     struct dr_undo *undo = run->env->undo;
-    const uint64_t frames = dr_archive_frame_count(run->reader);
     struct counts c = {0};
-    (void)budget; /* a frame was one batch when it was erased and is one on the way back */
-    if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {
-        report->is_done = true;
-        return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
-    }
-    enum dr_code rc = dr_later_look(run->env, run->lease, err);
-    if (rc == DR_OK) {
-        rc = restore_frame(run, frames - 1 - m->undo_position, &c, report, err);
-    }
+    DR_TRY(dr_later_look(run->env, run->lease, err));
+    DR_TRY(restore_frame(run, frames - 1 - m->undo_position, &c, report, err));
     struct dr_progress_mark next = *m;
-    if (dr_step_is_partial(
-            run)) { /* what the step has erased says nothing about the chosen items */
-        next.done = UINT64_MAX;
+    if (dr_step_is_partial(run)) {
+        next.done = UINT64_MAX; /* what the step has erased says nothing about the chosen items */
     }
     add_counts(&next, &c);
-    if (rc == DR_OK && next.undo_position == frames && !dr_step_is_partial(run)) {
+    if (next.undo_position == frames && !dr_step_is_partial(run)) {
         count_lost(run, &next);
     }
-    if (rc == DR_OK) {
-        rc = dr_undo_save(undo, err);
-    }
-    if (rc != DR_OK) {
-        dr_undo_discard(undo);
-        return rc;
-    }
+    DR_TRY(dr_undo_save(undo, err));
     next.done = m->done;
     *m = next;
     report->is_done = m->undo_position == frames;
@@ -549,9 +530,27 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     return DR_OK;
 }
 
-const struct step_ops *dr_step_way_restore(void)
+static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budget *budget,
+                                  struct dr_step_report *report, struct dr_err *err)
 {
-    static const struct step_ops way = {
+    struct dr_progress_mark *m = &run->lease->mark;
+    struct dr_undo *undo = run->env->undo;
+    const uint64_t frames = dr_archive_frame_count(run->reader);
+    (void)budget; /* a frame was one batch when it was erased and is one on the way back */
+    if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {
+        report->is_done = true;
+        return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);
+    }
+    const enum dr_code rc = restore_next(run, frames, report, err);
+    if (rc != DR_OK) {
+        dr_undo_discard(undo);
+    }
+    return rc;
+}
+
+const struct step_ops *dr_step_ops_restore(void)
+{
+    static const struct step_ops ops = {
         .name = "restore", .begin = begin_restore, .batch = batch_restore};
-    return &way;
+    return &ops;
 }

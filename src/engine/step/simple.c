@@ -168,15 +168,15 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     return rc;
 }
 
-const struct step_ops *dr_step_way_verify(void)
+const struct step_ops *dr_step_ops_verify(void)
 {
-    static const struct step_ops way = {
+    static const struct step_ops ops = {
         .name = "verify", .begin = begin_verify, .batch = batch_verify};
-    return &way;
+    return &ops;
 }
 
-const struct step_ops *dr_step_way_command(void)
+const struct step_ops *dr_step_ops_command(void)
 {
-    static const struct step_ops way = {.name = "command", .batch = batch_command};
-    return &way;
+    static const struct step_ops ops = {.name = "command", .batch = batch_command};
+    return &ops;
 }

@@ -23,7 +23,7 @@ static enum dr_code do_nothing(struct dr_step_run *run, const struct dr_budget *
     return DR_OK;
 }
 
-static const struct step_ops way_nothing = {.name = "nothing", .batch = do_nothing};
+static const struct step_ops ops_nothing = {.name = "nothing", .batch = do_nothing};
 
 /* An import could not find out what the step's segment holds. */
 static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget *budget,
@@ -31,18 +31,16 @@ static enum dr_code report_loss(struct dr_step_run *run, const struct dr_budget 
 {
     struct dr_progress_mark *m = &run->lease->mark;
     const uint64_t items = m->done > 0 ? m->done : 1;
-    enum dr_code rc = dr_undo_resume(run->env->undo, 0, err);
-    if (rc == DR_OK) {
-        dr_undo_list_damage(run->env->undo, 0, NULL, items,
-                            "the segment or its header was lost before the archive was imported");
-        rc = dr_undo_save(run->env->undo, err);
-    }
-    m->damaged = rc == DR_OK ? items : 0;
-    report->is_done = rc == DR_OK;
-    return rc;
+    DR_TRY(dr_undo_resume(run->env->undo, 0, err));
+    dr_undo_list_damage(run->env->undo, 0, NULL, items,
+                        "the segment or its header was lost before the archive was imported");
+    DR_TRY(dr_undo_save(run->env->undo, err));
+    m->damaged = items;
+    report->is_done = true;
+    return DR_OK;
 }
 
-static const struct step_ops way_lost = {.name = "lost", .batch = report_loss};
+static const struct step_ops ops_lost = {.name = "lost", .batch = report_loss};
 
 static bool is_batched_by_runner(const struct dr_lease *l)
 {
@@ -57,53 +55,49 @@ static enum dr_code choose_undo(const struct dr_lease *l, const struct step_ops 
                                 struct dr_err *err)
 {
     struct dr_jr r;
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     const char *what = NULL;
     if (l->rollback_query == NULL) {
         return dr_fail(err, DR_REFUSED, "step %" PRId64 " has no rollback command", l->step_id);
     }
     /* Stores have commands in JSON as well; none of them has the key "do". */
     if (!dr_json_scan_has_key(l->rollback_query, "do")) {
-        *out = is_batched_by_runner(l) ? dr_step_way_copy() : dr_step_way_command();
+        *out = is_batched_by_runner(l) ? dr_step_ops_copy() : dr_step_ops_command();
         return DR_OK;
     }
     DR_TRY(dr_json_parse("rollback", l->rollback_query, strlen(l->rollback_query), &j, err));
     dr_jr_init(&r, j, "rollback", err);
     (void)dr_jr_string(&r, "do", true, &what);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && strcmp(what, "restore") == 0) {
-        *out = dr_step_way_restore();
-    } else if (rc == DR_OK && strcmp(what, "nothing") == 0) {
-        *out = &way_nothing;
-    } else if (rc == DR_OK && strcmp(what, "lost") == 0) {
-        *out = &way_lost;
-    } else if (rc == DR_OK) {
-        rc = dr_fail(err, DR_INPUT, "rollback.do: \"%.32s\" is not known", what);
+    DR_TRY(dr_jr_finish(&r));
+    if (strcmp(what, "restore") == 0) {
+        *out = dr_step_ops_restore();
+    } else if (strcmp(what, "nothing") == 0) {
+        *out = &ops_nothing;
+    } else if (strcmp(what, "lost") == 0) {
+        *out = &ops_lost;
+    } else {
+        return dr_fail(err, DR_INPUT, "rollback.do: \"%.32s\" is not known", what);
     }
-    json_decref(j);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err)
 {
     struct dr_range *range = &run->spec.range;
     DR_TRY(dr_erase_spec_parse(run->lease->query, run->arena, &run->spec, err));
-    enum dr_code rc = DR_OK;
     if (range->is_spec_of_request) {
-        rc = run->env->request == NULL
-                 ? dr_fail(err, DR_INTERNAL, "step %" PRId64 " needs its operation's request",
-                           run->lease->step_id)
-                 : run->env->request(run->env->arg, &range->spec, err);
+        if (run->env->request == NULL) {
+            return dr_fail(err, DR_INTERNAL, "step %" PRId64 " needs its operation's request",
+                           run->lease->step_id);
+        }
+        DR_TRY(run->env->request(run->env->arg, &range->spec, err));
         run->slices.request = range->spec;
-    }
-    DR_TRY(rc);
-    if (range->is_spec_of_request) {
         DR_TRY(dr_slices_count(range->spec, &run->slices.count, err));
     }
     return dr_step_prepare_mask(run, err);
 }
 
-static enum dr_code choose_way(const struct dr_lease *l, const struct step_ops **out,
+static enum dr_code choose_ops(const struct dr_lease *l, const struct step_ops **out,
                                struct dr_err *err)
 {
     if (l->is_undo) {
@@ -111,16 +105,16 @@ static enum dr_code choose_way(const struct dr_lease *l, const struct step_ops *
     }
     switch (is_batched_by_runner(l) ? DR_STEP_COPY : l->kind) {
     case DR_STEP_ERASE:
-        *out = dr_step_way_erase();
+        *out = dr_step_ops_erase();
         return DR_OK;
     case DR_STEP_VERIFY:
-        *out = dr_step_way_verify();
+        *out = dr_step_ops_verify();
         return DR_OK;
     case DR_STEP_COMMAND:
-        *out = dr_step_way_command();
+        *out = dr_step_ops_command();
         return DR_OK;
     case DR_STEP_COPY:
-        *out = dr_step_way_copy();
+        *out = dr_step_ops_copy();
         return DR_OK;
     case DR_STEP_KIND_COUNT:
         break;
@@ -128,6 +122,13 @@ static enum dr_code choose_way(const struct dr_lease *l, const struct step_ops *
     return dr_fail(err, DR_UNSUPPORTED,
                    "step %" PRId64 " is of a kind this drover does not know; use a newer one",
                    l->step_id);
+}
+
+static enum dr_code begin_run(struct dr_step_run *run, struct dr_err *err)
+{
+    DR_TRY(choose_ops(run->lease, &run->ops, err));
+    DR_TRY(dr_step_begin_legal(run, err));
+    return run->ops->begin != NULL ? run->ops->begin(run, err) : DR_OK;
 }
 
 enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease,
@@ -138,13 +139,7 @@ enum dr_code dr_step_begin(const struct dr_step_env *env, struct dr_lease *lease
     run->env = env;
     run->lease = lease;
     run->arena = dr_arena_create(ARENA_BLOCK_BYTES);
-    enum dr_code rc = choose_way(lease, &run->way, err);
-    if (rc == DR_OK) {
-        rc = dr_step_begin_legal(run, err);
-    }
-    if (rc == DR_OK && run->way->begin != NULL) {
-        rc = run->way->begin(run, err);
-    }
+    const enum dr_code rc = begin_run(run, err);
     if (rc != DR_OK) {
         dr_step_end(run);
         return rc;
@@ -171,9 +166,9 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
     *report = (struct dr_step_report){.note = run->note};
     run->note = NULL;
     DR_TRY(dr_step_check_legal(run, err));
-    DR_TRY(run->way->batch(run, budget, report, err));
+    DR_TRY(run->ops->batch(run, budget, report, err));
     enum dr_code rc = DR_OK;
-    if (report->is_done && run->way == dr_step_way_erase() && run->spec.with_archive) {
+    if (report->is_done && run->ops == dr_step_ops_erase() && run->spec.with_archive) {
         rc = check_left(run, err);
         report->is_done = rc == DR_OK;
     }
@@ -185,7 +180,7 @@ void dr_step_end(struct dr_step_run *run)
     if (run == NULL) {
         return;
     }
-    if (run->way == dr_step_way_copy()) {
+    if (run->ops == dr_step_ops_copy()) {
         dr_session_end_step(&run->env->session);
     }
     if (run->writer != NULL) {
@@ -227,11 +222,10 @@ void dr_step_note_cursor(struct dr_step_run *run, bool is_end)
         m->cursor_len = 0;
         return;
     }
-    uint8_t *copy =
-        lead + run->cursor.len > DR_CURSOR_BYTES_MAX ? NULL : dr_malloc(lead + run->cursor.len);
-    if (copy == NULL) {
+    if (lead + run->cursor.len > DR_CURSOR_BYTES_MAX) {
         return; /* the older cursor is still valid */
     }
+    uint8_t *copy = dr_malloc(lead + run->cursor.len);
     dr_put_le(copy, run->slices.at, lead);
     memcpy(copy + lead, run->cursor.data, run->cursor.len);
     dr_free(m->cursor);

@@ -71,7 +71,7 @@ struct dr_step_run {
     const struct dr_step_env *env;
     struct dr_lease *lease;
     struct dr_arena *arena; /* parsed commands */
-    const struct step_ops *way;
+    const struct step_ops *ops;
     struct move *move;     /* NULL unless a history table takes part */
     int64_t legal_version; /* of the holds that it obeys */
     /* erase */
@@ -109,7 +109,7 @@ struct dr_step_run {
     bool awaits_partition;      /* in a dry run: the rollback would make it first */
 };
 
-/* One way of doing a step. */
+/* How one kind of step is done or undone. */
 struct step_ops {
     const char *name;
     enum dr_code (*begin)(struct dr_step_run *run, struct dr_err *err); /* may be NULL */
@@ -126,11 +126,11 @@ bool dr_step_is_key_store(const struct dr_step_run *run);
 /* The run's cursor into the lease's mark; at the end of what it walks there is none. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end);
 
-const struct step_ops *dr_step_way_erase(void);
-const struct step_ops *dr_step_way_restore(void);
-const struct step_ops *dr_step_way_verify(void);
-const struct step_ops *dr_step_way_command(void);
-const struct step_ops *dr_step_way_copy(void);
+const struct step_ops *dr_step_ops_erase(void);
+const struct step_ops *dr_step_ops_restore(void);
+const struct step_ops *dr_step_ops_verify(void);
+const struct step_ops *dr_step_ops_command(void);
+const struct step_ops *dr_step_ops_copy(void);
 
 /* May this range be worked on, although the plan's epoch may be over? Sets range->epoch to the
  * layout's epoch now. DR_CONFLICT when the node no longer holds all of the range. */
@@ -162,7 +162,7 @@ bool dr_step_leave_slice(struct dr_step_run *run);
 
 /* --- partition.c: a range that is a whole partition --- */
 
-const struct step_ops *dr_step_way_partition(void); /* for a run whose command is parsed */
+const struct step_ops *dr_step_ops_partition(void); /* for a run whose command is parsed */
 /* Call before the restore opens its reader. */
 DR_MUST enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err);
 

@@ -134,18 +134,14 @@ static enum dr_code may_be_same_store(struct look *k, bool *may_out, struct dr_e
         !dr_url_is_same_engine(k->lease->store_url, k->other.store_url)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_undo_facts(k->env->queue, k->lease->op_id, &own, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_undo_facts(k->env->queue, k->other.id, &other, err);
-    }
-    if (rc == DR_OK) {
-        *may_out = dr_identity_shares_word(own.store.database, other.store.database) ||
-                   may_be_same_today(k, other.store.database);
-        (void)json_object_set_new(k->later->is_same_store, id, json_boolean(*may_out));
-    }
+    DR_TRY(dr_queue_undo_facts(k->env->queue, k->lease->op_id, &own, err));
     json_decref(own.fit);
+    DR_TRY(dr_queue_undo_facts(k->env->queue, k->other.id, &other, err));
     json_decref(other.fit);
-    return rc;
+    *may_out = dr_identity_shares_word(own.store.database, other.store.database) ||
+               may_be_same_today(k, other.store.database);
+    (void)json_object_set_new(k->later->is_same_store, id, json_boolean(*may_out));
+    return DR_OK;
 }
 
 /* ---- the same table ---- */
@@ -189,17 +185,18 @@ static bool is_name_of(struct look *k, const struct dr_archived_table *own, cons
     const char *dot = strchr(text, '.');
     dr_str_clear(&k->text);
     dr_str_addf(&k->text, "%s.%s", schema != NULL ? schema : "", text);
-    bool is_so = own->kind == DR_ARCHIVED_KEY || k->is_same_collection ||
-                 json_object_get(k->kin, text) != NULL ||
-                 json_object_get(k->kin, dr_str_text(&k->text)) != NULL;
-    for (size_t i = 0; i < 2 && names[i] != NULL && !is_so; i++) {
+    bool is_match = own->kind == DR_ARCHIVED_KEY || k->is_same_collection ||
+                    json_object_get(k->kin, text) != NULL ||
+                    json_object_get(k->kin, dr_str_text(&k->text)) != NULL;
+    for (size_t i = 0; i < 2 && names[i] != NULL && !is_match; i++) {
         dr_str_clear(&k->text);
         dr_str_addf(&k->text, "%s.%s", own->shape.schema, names[i]);
-        is_so = strcasecmp(text, dr_str_text(&k->text)) == 0 ||
-                ((is_home || strchr(names[i], '.') != NULL) && strcasecmp(text, names[i]) == 0) ||
-                (is_sharded(k) && dot != NULL && strcasecmp(dot + 1, names[i]) == 0);
+        is_match =
+            strcasecmp(text, dr_str_text(&k->text)) == 0 ||
+            ((is_home || strchr(names[i], '.') != NULL) && strcasecmp(text, names[i]) == 0) ||
+            (is_sharded(k) && dot != NULL && strcasecmp(dot + 1, names[i]) == 0);
     }
-    return is_so;
+    return is_match;
 }
 
 static bool is_named_in(struct look *k, const struct dr_archived_table *own, const char *schema,
@@ -208,19 +205,19 @@ static bool is_named_in(struct look *k, const struct dr_archived_table *own, con
     static const char *const naming[] = {"target", "collection", "table"};
     const char *key;
     json_t *value;
-    bool is_so = false;
+    bool is_named = false;
     for (size_t i = 0; i < sizeof naming / sizeof naming[0]; i++) {
         const char *text = dr_json_get_text(j, naming[i]);
-        is_so = is_so || (text != NULL && is_name_of(k, own, schema, text));
+        is_named = is_named || (text != NULL && is_name_of(k, own, schema, text));
     }
     for (size_t i = 0; i < json_array_size(j); i++) {
-        is_so = is_so || is_named_in(k, own, schema, json_array_get(j, i));
+        is_named = is_named || is_named_in(k, own, schema, json_array_get(j, i));
     }
     json_object_foreach(j, key, value)
     {
-        is_so = is_so || is_named_in(k, own, schema, value);
+        is_named = is_named || is_named_in(k, own, schema, value);
     }
-    return is_so;
+    return is_named;
 }
 
 /* For an operation whose archive cannot tell: whether its plan names the table. */
@@ -240,12 +237,11 @@ static json_t *read_job_member(const struct look *k, int64_t op_id, const char *
 {
     DR_AUTO(free) char *text = NULL;
     struct dr_err ignored = {0};
-    json_t *job = dr_secrecy_request(k->env->queue, op_id, &text, &ignored) == DR_OK
-                      ? json_loads(text, 0, NULL)
-                      : NULL;
-    json_t *member = json_incref(json_object_get(job, key));
-    json_decref(job);
-    return member;
+    if (dr_secrecy_request(k->env->queue, op_id, &text, &ignored) != DR_OK) {
+        return NULL;
+    }
+    DR_AUTO(json) json_t *job = json_loads(text, 0, NULL);
+    return json_incref(json_object_get(job, key));
 }
 
 /* A job on points may name an alias. Its key "resolved" has the collection. */
@@ -284,14 +280,14 @@ static bool is_column(const struct look *k, const struct dr_archived_table *own,
 static bool is_reset_column(const struct look *k, const struct dr_archived_table *own,
                             const char *name)
 {
-    bool is_so = false;
+    bool is_reset = false;
     for (uint32_t i = 0; i < own->shape.column_count; i++) {
-        is_so = is_so || is_column(k, own, i, name);
+        is_reset = is_reset || is_column(k, own, i, name);
     }
     for (uint32_t n = 0; n < own->shape.key.count; n++) {
-        is_so = is_so && !is_column(k, own, column_at(own, n), name);
+        is_reset = is_reset && !is_column(k, own, column_at(own, n), name);
     }
-    return is_so;
+    return is_reset;
 }
 
 static bool masks_other_columns(const struct look *k, const struct dr_archived_table *own)
@@ -299,12 +295,12 @@ static bool masks_other_columns(const struct look *k, const struct dr_archived_t
     const char *name;
     json_t *rule;
     DR_AUTO(json) json_t *mask = read_job_member(k, k->other.id, "mask");
-    bool is_so = json_object_size(mask) > 0;
+    bool are_others = json_object_size(mask) > 0;
     json_object_foreach(mask, name, rule)
     {
-        is_so = is_so && !is_reset_column(k, own, name);
+        are_others = are_others && !is_reset_column(k, own, name);
     }
-    return is_so;
+    return are_others;
 }
 
 /* The table as if it had no key, so that all its columns are compared. */
@@ -370,7 +366,7 @@ static enum dr_code add_keys(struct look *k, const struct dr_archived_table *own
     }
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = other}, err));
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    while ((rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         if (t->count >= KEYS_MAX) {
             return dr_fail(err, DR_UNSUPPORTED, "there are too many keys");
         }
@@ -527,6 +523,25 @@ static void sort_keys(struct taken *t)
     t->count = kept;
 }
 
+/* Reads one of found.ops, unless it has not gone on since it was read. */
+static enum dr_code read_entry(struct look *k, const struct dr_archived_table *own, struct taken *t,
+                               const json_t *entry, struct dr_err *err)
+{
+    char name[ID_BYTES];
+    const int64_t id = json_integer_value(json_array_get(entry, 0));
+    json_t *progress = json_array_get(entry, 1);
+    (void)snprintf(name, sizeof name, "%" PRId64, id);
+    const json_t *seen = json_object_get(t->seen, name);
+    bool is_unknown = json_is_true(json_array_get(seen, 1));
+    if (!json_equal(json_array_get(seen, 0), progress)) {
+        DR_TRY(dr_queue_op(k->env->queue, id, &k->other, err));
+        DR_TRY(read_op(k, own, t, &is_unknown, err));
+        (void)json_object_set_new(t->seen, name, json_pack("[O, b]", progress, is_unknown));
+    }
+    t->unknown_op = is_unknown && json_is_true(json_array_get(entry, 2)) ? id : t->unknown_op;
+    return DR_OK;
+}
+
 /* Reads the operations that are new, or have gone on since they were read. */
 static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own, struct taken *t,
                              struct dr_err *err)
@@ -535,23 +550,7 @@ static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own
     enum dr_code rc = DR_OK;
     t->unknown_op = 0;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(k->found.ops); i++) {
-        char name[ID_BYTES];
-        const json_t *entry = json_array_get(k->found.ops, i);
-        const int64_t id = json_integer_value(json_array_get(entry, 0));
-        json_t *progress = json_array_get(entry, 1);
-        (void)snprintf(name, sizeof name, "%" PRId64, id);
-        const json_t *seen = json_object_get(t->seen, name);
-        bool is_unknown = json_is_true(json_array_get(seen, 1));
-        if (!json_equal(json_array_get(seen, 0), progress)) {
-            rc = dr_queue_op(k->env->queue, id, &k->other, err);
-            if (rc == DR_OK) {
-                rc = read_op(k, own, t, &is_unknown, err);
-            }
-            if (rc == DR_OK) {
-                (void)json_object_set_new(t->seen, name, json_pack("[O, b]", progress, is_unknown));
-            }
-        }
-        t->unknown_op = is_unknown && json_is_true(json_array_get(entry, 2)) ? id : t->unknown_op;
+        rc = read_entry(k, own, t, json_array_get(k->found.ops, i), err);
     }
     json_decref(k->kin);
     k->kin = NULL;
@@ -591,12 +590,9 @@ static enum dr_code mark_items(struct look *k, struct dr_rows *rows,
     const struct dr_archived_row *row = NULL;
     const struct taken *t = NULL;
     enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    while ((rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         const struct dr_archived_position *at = &row->position;
         t = row->table == table ? t : find_taken(k, table = row->table);
-        if (t == NULL) {
-            return dr_fail_text(err);
-        }
         const struct dr_archived_table whole = without_key(table);
         const bool is_known =
             is_taken(k, t, row) ||
@@ -617,19 +613,29 @@ static enum dr_code compare_rows(void *look, struct dr_rows *rows,
 {
     struct look *k = look;
     bool is_any = false;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         struct taken *t = find_taken(k, dr_rows_table_at(rows, i));
-        if (t == NULL) {
-            return dr_fail_text(err);
-        }
-        rc = catch_up(k, dr_rows_table_at(rows, i), t, err);
+        DR_TRY(catch_up(k, dr_rows_table_at(rows, i), t, err));
         is_any = is_any || t->count > 0 || t->unknown_op != 0;
         if (t->unknown_op != 0) {
             set_unknown_reject(k, t->unknown_op);
         }
     }
-    return rc == DR_OK && is_any ? mark_items(k, rows, first, err) : rc;
+    return is_any ? mark_items(k, rows, first, err) : DR_OK;
+}
+
+static enum dr_code compare_segment(struct look *k, const struct dr_archive_object *segment,
+                                    struct dr_rows *rows, struct dr_err *err)
+{
+    DR_TRY(compare_rows(k, rows, (struct dr_archived_position){0}, err));
+    k->is_reference = true;
+    const bool may_have_references = dr_rows_table_count(rows) == 0
+                                         ? segment->frames > 0
+                                         : dr_rows_table_at(rows, 0)->kind == DR_ARCHIVED_SQL_ROW;
+    return may_have_references
+               ? dr_references_each(&k->env->archive, segment,
+                                    (struct dr_references_visitor){compare_rows, k}, err)
+               : DR_OK;
 }
 
 static enum dr_code compare_step(struct look *k, struct dr_err *err)
@@ -638,17 +644,8 @@ static enum dr_code compare_step(struct look *k, struct dr_err *err)
     const struct dr_archive_object segment = {
         .id = l->step_id, .bytes = l->mark.archive_bytes, .frames = l->mark.archive_frames};
     struct dr_rows *rows = NULL;
-    enum dr_code rc = dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err);
-    if (rc == DR_OK) {
-        rc = compare_rows(k, rows, (struct dr_archived_position){0}, err);
-    }
-    k->is_reference = true;
-    if (rc == DR_OK &&
-        (dr_rows_table_count(rows) == 0 ? segment.frames > 0
-                                        : dr_rows_table_at(rows, 0)->kind == DR_ARCHIVED_SQL_ROW)) {
-        rc = dr_references_each(&k->env->archive, &segment,
-                                (struct dr_references_visitor){compare_rows, k}, err);
-    }
+    DR_TRY(dr_rows_open_for_undo(&k->env->archive, &segment, &rows, err));
+    const enum dr_code rc = compare_segment(k, &segment, rows, err);
     dr_rows_close(rows);
     dr_sqldb_close(k->db);
     return rc;
@@ -688,6 +685,12 @@ static enum dr_code begin_look(struct look *k, struct dr_err *err)
     return rc;
 }
 
+static void dr_auto_look(struct look *k)
+{
+    json_decref(k->found.ops);
+    dr_str_fini(&k->text);
+}
+
 static bool is_rollback(const struct dr_step_env *env)
 {
     return env->queue != NULL && env->undo != NULL && env->undo->choice == NULL &&
@@ -705,9 +708,9 @@ enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease 
     if (!is_rollback(env) || (is_at(env->undo->later, l) && env->undo->later->is_first_return)) {
         return DR_OK;
     }
-    struct look k = {.env = env, .lease = l};
-    enum dr_code rc = begin_look(&k, err);
-    if (rc == DR_OK && !is_at(k.later, l)) {
+    DR_AUTO(look) struct look k = {.env = env, .lease = l};
+    DR_TRY(begin_look(&k, err));
+    if (!is_at(k.later, l)) {
         /* Nobody can have deleted an item that is on its way back for the first time. */
         k.later->is_first_return = k.found.returns == 1 && l->undo_round == 0 && !l->needs_probe &&
                                    l->tries + l->deaths == 0;
@@ -716,16 +719,16 @@ enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease 
         forget_items(k.later);
     }
     /* After a crash, the undo finds frames that the step's mark did not have. */
-    if (rc == DR_OK && !k.later->is_first_return &&
+    if (!k.later->is_first_return &&
         (!json_equal(k.later->ops, k.found.ops) || k.later->frames != l->mark.archive_frames)) {
         forget_items(k.later);
         k.later->frames = l->mark.archive_frames;
-        rc = json_array_size(k.found.ops) > 0 ? compare_step(&k, err) : DR_OK;
-        k.later->ops = rc == DR_OK ? json_incref(k.found.ops) : NULL;
+        if (json_array_size(k.found.ops) > 0) {
+            DR_TRY(compare_step(&k, err));
+        }
+        k.later->ops = json_incref(k.found.ops);
     }
-    json_decref(k.found.ops);
-    dr_str_fini(&k.text);
-    return rc;
+    return DR_OK;
 }
 
 bool dr_later_has_frame(const struct dr_undo *u, uint64_t frame)
@@ -757,19 +760,18 @@ uint64_t dr_later_count(const struct dr_undo *u)
 enum dr_code dr_later_has_rerun(const struct dr_step_env *env, const struct dr_lease *l,
                                 bool *has_out, struct dr_err *err)
 {
-    struct look k = {.env = env, .lease = l};
+    DR_AUTO(look) struct look k = {.env = env, .lease = l};
     *has_out = false;
-    enum dr_code rc = is_rollback(env) ? begin_look(&k, err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && !*has_out && i < json_array_size(k.found.ops); i++) {
+    if (is_rollback(env)) {
+        DR_TRY(begin_look(&k, err));
+    }
+    for (size_t i = 0; !*has_out && i < json_array_size(k.found.ops); i++) {
         const int64_t id = json_integer_value(json_array_get(json_array_get(k.found.ops, i), 0));
-        rc = dr_queue_has_run(env->queue, id, l->query, has_out, err);
-        if (rc == DR_OK && *has_out) {
-            rc = dr_queue_op(env->queue, id, &k.other, err);
-        }
-        if (rc == DR_OK && *has_out) {
-            rc = may_be_same_store(&k, has_out, err);
+        DR_TRY(dr_queue_has_run(env->queue, id, l->query, has_out, err));
+        if (*has_out) {
+            DR_TRY(dr_queue_op(env->queue, id, &k.other, err));
+            DR_TRY(may_be_same_store(&k, has_out, err));
         }
     }
-    json_decref(k.found.ops);
-    return rc;
+    return DR_OK;
 }

@@ -299,19 +299,19 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
                                      : dr_queue_is_idle(c->queue, out, err);
     }
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = dr_queue_op(c->queue, c->until_op, op, err);
-    *out = rc == DR_OK && dr_op_status_is_resting(op->status) &&
+    DR_TRY(dr_queue_op(c->queue, c->until_op, op, err));
+    *out = dr_op_status_is_resting(op->status) &&
            !(c->waits_in_pause && dr_op_is_paused_by_person(op));
     bool is_declined = false;
-    if (rc == DR_OK && !*out && op->waiting_cause == DR_CAUSE_NO_DAEMON) {
-        rc = dr_queue_is_idle_here(c->queue, &is_declined, err);
+    if (!*out && op->waiting_cause == DR_CAUSE_NO_DAEMON) {
+        DR_TRY(dr_queue_is_idle_here(c->queue, &is_declined, err));
     }
     if (is_declined) {
         (void)dr_fail(err, DR_REFUSED, "operation %lld is waiting: %s", (long long)op->id,
                       op->waiting);
         end_with(p, err);
     }
-    return rc;
+    return DR_OK;
 }
 
 static void wait_for_end(struct pool *p)
@@ -340,12 +340,18 @@ static enum dr_code start_worker(struct pool *p, uint32_t i, struct dr_err *err)
     char host[DR_NAME_BYTES / 2] = "?";
     (void)gethostname(host, sizeof host - 1);
     (void)snprintf(w->name, sizeof w->name, "%.48s:%ld:%u", host, (long)getpid(), i + 1);
-    enum dr_code rc = dr_batch_create(&w->batch, err);
-    if (rc == DR_OK && pthread_create(&w->thread, NULL, dr_worker_main, w) != 0) {
-        rc = dr_fail(err, DR_NOMEM, "a worker thread cannot be started");
+    DR_TRY(dr_batch_create(&w->batch, err));
+    w->is_started = pthread_create(&w->thread, NULL, dr_worker_main, w) == 0;
+    return w->is_started ? DR_OK : dr_fail(err, DR_NOMEM, "a worker thread cannot be started");
+}
+
+static enum dr_code run_workers(struct pool *p, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < p->threads; i++) {
+        DR_TRY(start_worker(p, i, err));
     }
-    w->is_started = rc == DR_OK;
-    return rc;
+    wait_for_end(p);
+    return DR_OK;
 }
 
 static void stop_all(struct pool *p)
@@ -365,20 +371,12 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
 {
     pthread_t keeper;
     pthread_t cleaner;
-    enum dr_code rc = DR_OK;
     if (pthread_create(&keeper, NULL, keeper_main, p) != 0) {
         return dr_fail(err, DR_NOMEM, "the keeper thread cannot be started");
     }
     const bool has_cleaner = pthread_create(&cleaner, NULL, cleaner_main, p) == 0;
-    if (!has_cleaner) {
-        rc = dr_fail(err, DR_NOMEM, "the clean-up thread cannot be started");
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < p->threads; i++) {
-        rc = start_worker(p, i, err);
-    }
-    if (rc == DR_OK) {
-        wait_for_end(p);
-    }
+    enum dr_code rc = has_cleaner ? run_workers(p, err)
+                                  : dr_fail(err, DR_NOMEM, "the clean-up thread cannot be started");
     stop_all(p);
     dr_sqldb_spare_close(true);
     dr_bell_close(&p->workers_gone);
@@ -388,6 +386,10 @@ static enum dr_code run_threads(struct pool *p, struct dr_err *err)
     }
     (void)pthread_join(keeper, NULL);
     beat(p, true);
+    if (rc == DR_OK && p->fatal.code != DR_OK) {
+        rc = p->fatal.code;
+        *err = p->fatal;
+    }
     return rc;
 }
 
@@ -410,12 +412,7 @@ static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 
 static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 {
-    enum dr_code rc = run_threads(p, err);
-    if (rc == DR_OK && p->fatal.code != DR_OK) {
-        rc = p->fatal.code;
-        *err = p->fatal;
-    }
-    rc = flush(p, rc, err);
+    const enum dr_code rc = flush(p, run_threads(p, err), err);
     (void)record_manifests(p);
     while (rc == DR_OK && run_cleanups(p)) {
     }
@@ -428,10 +425,6 @@ static enum dr_code run_among_daemons(struct pool *p, struct dr_err *err)
     struct op_summary op[CONTROL_OPS_MAX];
     DR_TRY(dr_member_start(p, err));
     enum dr_code rc = run_threads(p, err);
-    if (rc == DR_OK && p->fatal.code != DR_OK) {
-        rc = p->fatal.code;
-        *err = p->fatal;
-    }
     if (dr_member_may_work(p, atomic_load(&p->control->term))) {
         (void)flush(p, DR_OK, &(struct dr_err){0});
         dr_control_refresh(p->control);

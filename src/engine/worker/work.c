@@ -149,19 +149,19 @@ static bool is_outranked(struct worker *w, const struct dr_lease *l)
     struct dr_err err = {0};
     const bool is_pool_full = atomic_load(&w->pool->busy) == w->pool->threads;
     const bool is_turn_over = w->turn_until != 0 && dr_mono_now() >= w->turn_until;
-    bool is_so = false;
+    bool must_yield = false;
     if ((l->kind != DR_STEP_ERASE && l->kind != DR_STEP_VERIFY) || w->pool->control->only_op != 0 ||
         dr_mono_now() < w->rank_until ||
         (w->pool->control->is_shared && !dr_claims_have_rivals(w->pool))) {
         return false;
     }
     struct dr_queue *q = w->pool->config->queue;
-    const enum dr_code rc = is_turn_over
-                                ? dr_queue_is_turn_wanted(q, &rules, l, is_pool_full, &is_so, &err)
-                                : dr_queue_is_outranked(q, &rules, l, is_pool_full, &is_so, &err);
+    const enum dr_code rc =
+        is_turn_over ? dr_queue_is_turn_wanted(q, &rules, l, is_pool_full, &must_yield, &err)
+                     : dr_queue_is_outranked(q, &rules, l, is_pool_full, &must_yield, &err);
     dr_pool_note(w->pool, rc, &err);
     w->rank_until = dr_mono_now() + RANK_EVERY_MS;
-    return is_so;
+    return must_yield;
 }
 
 /* False: give the step back. */
@@ -291,19 +291,20 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
                                        .is_check = l->kind == DR_STEP_VERIFY,
                                        .begin_us = begin_us,
                                        .end_us = dr_mono_us()};
-    enum dr_code rc =
-        report->late > 0 ? dr_queue_note_late(q, l->op_id, l->step_id, report->late, err) : DR_OK;
-    if (rc == DR_OK && l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
-        rc = dr_queue_note(q, l->op_id, report->note_code, report->note, err);
+    if (report->late > 0) {
+        DR_TRY(dr_queue_note_late(q, l->op_id, l->step_id, report->late, err));
+    }
+    if (l->is_undo && l->kind == DR_STEP_ERASE && report->note != NULL) {
+        DR_TRY(dr_queue_note(q, l->op_id, report->note_code, report->note, err));
     }
     if (l->key.is_set && w->batch->unclear > 0) {
         w->batch->unclear_example = "(not stored, because the operation is encrypted)";
     }
-    DR_TRY(rc);
-    if (!l->is_undo && (last.is_check || l->kind == DR_STEP_ERASE)) {
-        rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
-        dr_scan_note(&w->scan, &last, &l->mark);
+    if (l->is_undo || (!last.is_check && l->kind != DR_STEP_ERASE)) {
+        return DR_OK;
     }
+    const enum dr_code rc = dr_scan_keep_notes(&w->scan, &last, q, l->op_id, err);
+    dr_scan_note(&w->scan, &last, &l->mark);
     return rc;
 }
 
@@ -390,13 +391,29 @@ static enum dr_code leave_to_others(struct worker *w, const struct dr_lease *l,
     return DR_STOPPED;
 }
 
+/* The caller ends *run_out, also after a failure. */
+static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct dr_lease *l,
+                                const struct dr_step_env *env, struct dr_step_run **run_out,
+                                struct dr_err *err)
+{
+    const uint64_t done_before = l->mark.done;
+    const enum dr_code rc = dr_step_begin(env, l, run_out, err);
+    /* What an interrupted try turns out to have erased counts against the limits as well. */
+    dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
+    DR_TRY(rc);
+    dr_control_seen(w->pool->control, l);
+    for (bool is_done = false; !is_done;) {
+        DR_TRY(one_batch(w, s, l, *run_out, &is_done, err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr_lease *l,
                              struct dr_undo *undo, struct dr_err *err)
 {
     struct dr_step_run *run = NULL;
     struct ask ask = {.worker = w, .lease = l};
     struct op_control o = {0};
-    bool is_done = false;
     DR_TRY(ask_brakes(w, s, l, &o, err));
     DR_TRY(dr_history_begin(w->pool->config->queue, s->session.store, l, err));
     DR_TRY(dr_custody_begin(w->pool->config->queue, l, err));
@@ -414,16 +431,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                               .wait = wait_in_batch,
                               .may_erase = may_erase,
                               .arg = &ask};
-    uint64_t done_before = l->mark.done;
-    enum dr_code rc = dr_step_begin(&env, l, &run, err);
-    /* What an interrupted try turns out to have erased counts against the limits as well. */
-    dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
-    if (rc == DR_OK) {
-        dr_control_seen(w->pool->control, l);
-    }
-    while (rc == DR_OK && !is_done) {
-        rc = one_batch(w, s, l, run, &is_done, err);
-    }
+    enum dr_code rc = run_batches(w, s, l, &env, &run, err);
     dr_step_end(run);
     if (rc == DR_OK) {
         rc = dr_history_end(w->pool->config->queue, s->session.store, l, err);
@@ -454,9 +462,8 @@ static enum dr_code run_in_store(struct worker *w, struct dr_lease *l, struct dr
     }
     if (s->plan.op_id != l->op_id || l->is_undo) { /* a rollback may have named a new database */
         s->confirmed_at = s->plan.op_id == l->op_id ? s->confirmed_at : 0;
-        rc = dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err);
+        DR_TRY(dr_address_read_plan(w->pool->config->queue, l->op_id, &s->plan, err));
     }
-    DR_TRY(rc);
     const struct dr_sqldb_gate gate = {l->store_url, dr_address_confirm_sql, &s->plan};
     dr_sqldb_set_gate(&gate);
     rc = run_step(w, s, l, undo, err);
@@ -484,28 +491,26 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
 {
     struct dr_queue *q = w->pool->config->queue;
     struct dr_undo_facts facts = {0};
-    enum dr_code rc = l->is_undo ? dr_queue_undo_facts(q, l->op_id, &facts, err) : DR_OK;
+    if (l->is_undo) {
+        DR_TRY(dr_queue_undo_facts(q, l->op_id, &facts, err));
+        w->request_op = 0; /* a rollback may have given the job a new URL */
+    }
     struct dr_undo undo;
     dr_undo_init(&undo, dr_queue_data_dir(q), l);
     undo.shared = dr_queue_is_shared(q) ? q : NULL;
     undo.restore.fit = facts.fit;
     undo.restore.differences = l->is_undo ? json_array() : NULL;
     undo.later = w->later;
-    if (l->is_undo) {
-        w->request_op = 0; /* a rollback may have given the job a new URL */
-    }
-    if (rc == DR_OK) {
-        /* An operation without one store stays with its data folder, so nobody takes it over. */
-        const struct dr_sqldb_fence fence = {
-            .check = check_lease, .arg = w, .idle_s = DR_DAEMON_IDLE_S};
-        const bool is_fenced =
-            w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
-        dr_sqldb_set_fence(is_fenced ? &fence : NULL);
-        dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
-        rc = run_in_store(w, l, &undo, err);
-        dr_sqldb_spare_use(false);
-        dr_sqldb_set_fence(NULL);
-    }
+    /* An operation without one store stays with its data folder, so nobody takes it over. */
+    const struct dr_sqldb_fence fence = {
+        .check = check_lease, .arg = w, .idle_s = DR_DAEMON_IDLE_S};
+    const bool is_fenced =
+        w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
+    dr_sqldb_set_fence(is_fenced ? &fence : NULL);
+    dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
+    enum dr_code rc = run_in_store(w, l, &undo, err);
+    dr_sqldb_spare_use(false);
+    dr_sqldb_set_fence(NULL);
     rc = note_warnings(q, l->op_id, undo.restore.differences, rc, err);
     json_decref(undo.restore.differences);
     w->later = l->is_undo ? undo.later : NULL;
@@ -654,6 +659,35 @@ static void exchange_pace(struct worker *w, int64_t op_id, bool is_leaving)
     (void)pthread_mutex_unlock(&w->pool->mutex);
 }
 
+static enum dr_code open_lease(struct worker *w, struct dr_lease *l, struct dr_err *err)
+{
+    DR_TRY(dr_worker_check_mark(w, l, err));
+    return dr_secrecy_open_lease(w->pool->config->queue, l, err);
+}
+
+static enum dr_code run_lease(struct worker *w, struct dr_lease *l, struct dr_err *err)
+{
+    struct ask ask = {.worker = w, .lease = l};
+    DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
+    if (l->deaths >= w->pool->retry.tries_max) {
+        /* The step itself may be what crashes its workers. */
+        return dr_fail(err, DR_CONFLICT,
+                       "%" PRIu32 " workers in a row died or stopped responding during this step; "
+                       "find the cause, then retry it",
+                       l->deaths);
+    }
+    w->bucket = (struct worker_bucket){
+        .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
+    dr_worker_watch_bucket(&w->bucket);
+    enum dr_code rc = open_lease(w, l, err);
+    if (rc == DR_REFUSED) {
+        rc = leave_to_others(w, l, err);
+    } else if (rc == DR_OK) {
+        rc = run_with_options(w, l, err);
+    }
+    return dr_worker_leave_bucket(&w->bucket, rc, err);
+}
+
 static void do_one_step(struct worker *w, struct dr_lease *l)
 {
     struct dr_err err = {0};
@@ -667,28 +701,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     dr_fault_mark("worker.leased");
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "step leased", "op=%lld step=%lld node=%s",
            (long long)l->op_id, (long long)l->step_id, l->node);
-    enum dr_code rc = dr_control_load(w->pool->control, l->op_id, &err);
-    if (rc == DR_OK && l->deaths >= w->pool->retry.tries_max) {
-        /* The step itself may be what crashes its workers. */
-        rc = dr_fail(&err, DR_CONFLICT,
-                     "%" PRIu32 " workers in a row died or stopped responding during this step; "
-                     "find the cause, then retry it",
-                     l->deaths);
-    }
-    if (rc == DR_OK) {
-        struct ask ask = {.worker = w, .lease = l};
-        w->bucket = (struct worker_bucket){
-            .control = w->pool->control, .lease = l, .still_mine = still_mine, .arg = &ask};
-        dr_worker_watch_bucket(&w->bucket);
-        if ((rc = dr_worker_check_mark(w, l, &err)) == DR_OK) {
-            rc = dr_secrecy_open_lease(w->pool->config->queue, l, &err);
-        }
-        rc = rc == DR_REFUSED ? leave_to_others(w, l, &err) : rc;
-        if (rc == DR_OK) {
-            rc = run_with_options(w, l, &err);
-        }
-        rc = dr_worker_leave_bucket(&w->bucket, rc, &err);
-    }
+    enum dr_code rc = run_lease(w, l, &err);
     if (rc != DR_OK && rc != DR_UNKNOWN && !dr_member_may_work(w->pool, w->term)) {
         rc = check_lease(w, &err); /* the step is not to blame for what followed from that */
     }

@@ -117,6 +117,11 @@ DR_MUST enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map
                                          struct dr_err *err);
 void dr_subject_map_destroy(struct dr_subject_map *m); /* accepts NULL */
 
+static inline void dr_auto_subject_map(struct dr_subject_map **p)
+{
+    dr_subject_map_destroy(*p);
+}
+
 /* Whether `place` takes values from `source`, directly or through other places. */
 bool dr_subject_place_needs(const struct dr_subject_place *place,
                             const struct dr_subject_place *source);
