@@ -186,16 +186,13 @@ enum dr_code dr_account_make(struct dr_queue *q, int64_t op_id, struct dr_accoun
                              struct dr_err *err)
 {
     *out = NULL;
-    struct dr_account *a = dr_calloc(1, sizeof *a);
+    DR_AUTO(account) struct dr_account *a = dr_calloc(1, sizeof *a);
     DR_AUTO(free) struct dr_step_fact *page = dr_calloc(FACTS, sizeof *page);
-    enum dr_code rc = read_facts(a, q, op_id, page, err);
-    if (rc == DR_OK) {
-        conclude(a);
-        *out = a;
-        a = NULL;
-    }
-    dr_account_destroy(a);
-    return rc;
+    DR_TRY(read_facts(a, q, op_id, page, err));
+    conclude(a);
+    *out = a;
+    a = NULL;
+    return DR_OK;
 }
 
 /* --- of a plan ---------------------------------------------------------------------------------

@@ -62,6 +62,11 @@ DR_MUST enum dr_code dr_account_of_plan(const struct dr_plan *p, struct dr_accou
                                         struct dr_err *err);
 void dr_account_destroy(struct dr_account *a); /* accepts NULL */
 
+static inline void dr_auto_account(struct dr_account **p)
+{
+    dr_account_destroy(*p);
+}
+
 /* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
                       uint32_t rows_max, struct dr_str *out);

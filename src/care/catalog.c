@@ -174,17 +174,17 @@ static enum dr_code take_inner(struct dr_port *p, struct dr_catalog_port *out, s
 static enum dr_code read_lazily(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
     struct dr_catalog_port inner;
-    enum dr_code rc = take_inner(arg, &inner, err);
     *out = NULL;
-    return rc == DR_OK ? inner.read(inner.arg, table, out, err) : rc;
+    DR_TRY(take_inner(arg, &inner, err));
+    return inner.read(inner.arg, table, out, err);
 }
 
 static enum dr_code list_lazily(void *arg, json_t **out, struct dr_err *err)
 {
     struct dr_catalog_port inner;
-    enum dr_code rc = take_inner(arg, &inner, err);
     *out = NULL;
-    return rc == DR_OK ? inner.list(inner.arg, out, err) : rc;
+    DR_TRY(take_inner(arg, &inner, err));
+    return inner.list(inner.arg, out, err);
 }
 
 static enum dr_code change_lazily(void *arg, const json_t *entry, struct dr_err *err)

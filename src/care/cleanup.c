@@ -97,8 +97,7 @@ enum dr_code dr_cleanup_records(struct dr_queue *q, const struct dr_context *con
 
 static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
 {
-    enum dr_code rc =
-        dr_cleanup_records(w->queue, w->context, w->is_dry_run, w->items, w->errors, err);
+    DR_TRY(dr_cleanup_records(w->queue, w->context, w->is_dry_run, w->items, w->errors, err));
     struct dr_health_rules rules;
     dr_health_rules_default(&rules);
     const struct dr_table_sweep tables = {.queue = w->queue,
@@ -109,7 +108,7 @@ static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
                                           .items = w->items,
                                           .errors = w->errors,
                                           .left = w->left};
-    return rc == DR_OK ? dr_table_clean_orphans(&tables, err) : rc;
+    return dr_table_clean_orphans(&tables, err);
 }
 
 /* --- failed operations -------------------------------------------------------------------------
@@ -139,15 +138,13 @@ static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *er
 
 static enum dr_code ask_rollback(struct sweep *w, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_rollback r;
+    DR_AUTO(rollback) struct dr_rollback r = {0};
     enum dr_error_source place = DR_AT_NOTHING;
-    const enum dr_code rc = dr_rollback_init(&r, w->queue, w->context, op,
-                                             &(struct dr_rollback_request){0}, &place, err);
-    dr_rollback_fini(&r);
-    return rc != DR_OK || w->is_dry_run
-               ? rc
-               : dr_queue_rollback_as_cleanup(w->queue, op->id, w->by,
-                                              "cleanup: failed and left alone", err);
+    DR_TRY(dr_rollback_init(&r, w->queue, w->context, op, &(struct dr_rollback_request){0}, &place,
+                            err));
+    return w->is_dry_run ? DR_OK
+                         : dr_queue_rollback_as_cleanup(w->queue, op->id, w->by,
+                                                        "cleanup: failed and left alone", err);
 }
 
 static enum dr_code turn_back(struct sweep *w, const struct dr_op *op, struct dr_err *err)
@@ -300,31 +297,25 @@ static const struct part {
 static enum dr_code run_part(struct sweep *w, const struct part *part, json_t *actions,
                              json_t *errors, uint64_t *total, struct dr_err *err)
 {
+    DR_AUTO(json) json_t *items = w->items = json_array();
+    DR_AUTO(json) json_t *own_errors = w->errors = json_array();
+    DR_AUTO(json) json_t *left = w->left = json_array();
     w->cleaned = 0;
-    w->items = json_array();
-    w->errors = json_array();
-    w->left = json_array();
-    enum dr_code rc = part->run(w, err);
+    const enum dr_code rc = part->run(w, err);
     if (rc != DR_OK && rc != DR_NOMEM) { /* the other parts may still be done */
         dr_wrap(err, "cleanup of %s", part->name);
-        rc = add_error(w->errors, part->name, err->msg, err);
+        DR_TRY(add_error(w->errors, part->name, err->msg, err));
+    } else {
+        DR_TRY(rc);
     }
-    uint64_t cleaned = part->is_counted ? w->cleaned : json_array_size(w->items);
-    if (rc == DR_OK) {
-        rc = json_array_extend(errors, w->errors) != 0 ? dr_fail_text(err) : DR_OK;
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_add(actions,
-                         json_pack("{s:s, s:I, s:O, s:O, s:O}", "what", part->name, "cleaned_count",
-                                   (json_int_t)cleaned, "items", w->items, "left", w->left,
-                                   "errors", w->errors),
-                         err);
-        *total += cleaned;
-    }
-    json_decref(w->items);
-    json_decref(w->errors);
-    json_decref(w->left);
-    return rc;
+    const uint64_t cleaned = part->is_counted ? w->cleaned : json_array_size(items);
+    (void)json_array_extend(errors, own_errors);
+    *total += cleaned;
+    return dr_json_add(actions,
+                       json_pack("{s:s, s:I, s:O, s:O, s:O}", "what", part->name, "cleaned_count",
+                                 (json_int_t)cleaned, "items", items, "left", left, "errors",
+                                 own_errors),
+                       err);
 }
 
 static enum dr_code note(struct sweep *w, uint64_t total, struct dr_err *err)

@@ -138,6 +138,12 @@ static char *beside_file(const char *file, const char *path)
                        file, path);
 }
 
+static enum dr_code check_schedules(const json_t *config, struct dr_err *err)
+{
+    DR_TRY(dr_scheduler_check(config, err));
+    return dr_notifier_check(config, err);
+}
+
 static enum dr_code read_config(struct dr_config *c, const char *name, struct dr_err *err)
 {
     struct dr_jr r;
@@ -169,43 +175,34 @@ static enum dr_code read_config(struct dr_config *c, const char *name, struct dr
     (void)dr_jr_object(&r, "alerts", false, &schedule);
     (void)dr_jr_object(&r, dr_jr_spelling(&r, "maintenance", "tend"), false, &schedule);
     (void)dr_jr_object(&r, "notify", false, &schedule);
-    enum dr_code rc = read_route_sections(&r, name, err);
-    if (rc == DR_OK) {
-        rc = dr_jr_finish(&r);
+    DR_TRY(read_route_sections(&r, name, err));
+    DR_TRY(dr_jr_finish(&r));
+    if (encryption != NULL) {
+        DR_TRY(read_encryption(c, encryption, name, err));
     }
-    if (rc == DR_OK && encryption != NULL) {
-        rc = read_encryption(c, encryption, name, err);
+    if (stores != NULL) {
+        DR_TRY(dr_named_configure(stores, name, err));
     }
-    if (rc == DR_OK && stores != NULL) {
-        rc = dr_named_configure(stores, name, err);
+    if (protect != NULL) {
+        DR_TRY(read_protect(c, protect, name, err));
     }
-    if (rc == DR_OK && protect != NULL) {
-        rc = read_protect(c, protect, name, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_hosts(c->allowed_hosts, name, err);
-    }
-    if (rc == DR_OK && level != NULL) {
+    DR_TRY(check_hosts(c->allowed_hosts, name, err));
+    if (level != NULL) {
         c->is_log_level_given = dr_log_level_parse(level, &c->log_level);
         if (!c->is_log_level_given) {
-            rc = dr_fail(err, DR_INPUT,
-                         "%s.log_level: must be error, warn, info or debug, not \"%.40s\"", name,
-                         level);
+            return dr_fail(err, DR_INPUT,
+                           "%s.log_level: must be error, warn, info or debug, not \"%.40s\"", name,
+                           level);
         }
     }
-    if (rc == DR_OK && c->rules.defaults != NULL) {
-        rc = check_defaults(c, name, err);
-    }
-    if (rc == DR_OK && schedule != NULL) {
-        rc = dr_scheduler_check(c->json, err);
-        if (rc == DR_OK) {
-            rc = dr_notifier_check(c->json, err);
-        }
-        if (rc == DR_INPUT) {
-            dr_wrap(err, "%s", name);
-        }
+    if (c->rules.defaults != NULL) {
+        DR_TRY(check_defaults(c, name, err));
     }
     c->threads = (uint32_t)threads;
+    const enum dr_code rc = schedule != NULL ? check_schedules(c->json, err) : DR_OK;
+    if (rc == DR_INPUT) {
+        dr_wrap(err, "%s", name);
+    }
     return rc;
 }
 
@@ -216,14 +213,12 @@ enum dr_code dr_config_load(struct dr_config *c, const char *path, struct dr_err
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_NOT_FOUND, "%s: there is no such configuration file", path);
     }
-    if (rc != DR_OK && rc != DR_NOMEM) {
-        return DR_INPUT; /* an unreadable file is an input error too */
+    if (rc != DR_OK) {
+        return rc == DR_NOMEM ? rc : DR_INPUT; /* an unreadable file is an input error too */
     }
-    if (rc == DR_OK) {
-        json_t *root = dr_yaml_root(file);
-        c->json = json_is_null(root) && !dr_yaml_is_json(file) ? json_object() : json_incref(root);
-        rc = read_config(c, path, err);
-    }
+    json_t *root = dr_yaml_root(file);
+    c->json = json_is_null(root) && !dr_yaml_is_json(file) ? json_object() : json_incref(root);
+    rc = read_config(c, path, err);
     if (rc != DR_OK) {
         dr_yaml_locate(file, NULL, path, err);
     }

@@ -260,10 +260,22 @@ static enum dr_code tell_ops(const struct ops_look *l, struct dr_health_report *
     return DR_OK;
 }
 
+static void dr_auto_ops_look(struct ops_look *l)
+{
+    json_decref(l->stuck);
+    json_decref(l->ownerless);
+    json_decref(l->failed);
+    json_decref(l->rollbacks);
+    json_decref(l->quarantine);
+    json_decref(l->incomplete);
+    dr_free(l->step);
+}
+
 static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules *rules,
                                 struct dr_health_report *r, struct dr_err *err)
 {
     char holder[HOLDER_BYTES];
+    DR_AUTO(ops_look)
     struct ops_look l = {.queue = q,
                          .rules = rules,
                          .now = r->at,
@@ -275,18 +287,8 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
                          .rollbacks = json_array(),
                          .quarantine = json_array(),
                          .incomplete = json_array()};
-    enum dr_code rc = dr_each_unsettled_op(q, look_at_op, &l, err);
-    if (rc == DR_OK) {
-        rc = tell_ops(&l, r, err);
-    }
-    json_decref(l.stuck);
-    json_decref(l.ownerless);
-    json_decref(l.failed);
-    json_decref(l.rollbacks);
-    json_decref(l.quarantine);
-    json_decref(l.incomplete);
-    dr_free(l.step);
-    return rc;
+    DR_TRY(dr_each_unsettled_op(q, look_at_op, &l, err));
+    return tell_ops(&l, r, err);
 }
 
 /* --- workers, numbers --------------------------------------------------------------------------
@@ -298,26 +300,22 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
 {
     uint32_t count = 0;
     uint64_t dead = 0;
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) struct dr_heartbeat *h = dr_calloc(HEARTBEATS_MAX, sizeof *h);
-    enum dr_code rc = dr_queue_heartbeats(q, h, HEARTBEATS_MAX, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_queue_heartbeats(q, h, HEARTBEATS_MAX, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         char at[32];
         if (h[i].is_ended || r->at - h[i].seen_at < (dr_wall_ms)rules->dead_ms) {
             continue;
         }
         dead++;
-        rc = append(list,
-                    json_pack("{s:s, s:s, s:I}", "worker", h[i].worker, "seen",
-                              dr_wall_text(h[i].seen_at, at, sizeof at), "silent_ms",
-                              (json_int_t)(r->at - h[i].seen_at)),
-                    err);
+        DR_TRY(append(list,
+                      json_pack("{s:s, s:s, s:I}", "worker", h[i].worker, "seen",
+                                dr_wall_text(h[i].seen_at, at, sizeof at), "silent_ms",
+                                (json_int_t)(r->at - h[i].seen_at)),
+                      err));
     }
-    if (rc != DR_OK) {
-        json_decref(list);
-        return rc;
-    }
-    return dr_finding_add(r, "dead_workers", r->numbers.depth > 0, dead, list,
+    return dr_finding_add(r, "dead_workers", r->numbers.depth > 0, dead, json_incref(list),
                           "start drover serve again; it takes over the dead worker's steps", err);
 }
 
@@ -363,51 +361,39 @@ static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct 
                           "drover cleanup --dry-run lists them with their last error", err);
 }
 
+static enum dr_code look_at_all(struct dr_queue *q, const struct dr_context *context,
+                                const struct dr_health_rules *rules, struct dr_health_report *out,
+                                struct dr_err *err)
+{
+    DR_TRY(dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err));
+    DR_TRY(look_at_ops(q, rules, out, err));
+    DR_TRY(dr_queue_is_shared(q) ? look_at_daemons(q, out, err)
+                                 : look_at_workers(q, rules, out, err));
+    DR_TRY(look_at_numbers(rules, out, err));
+    DR_TRY(dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
+                                 err));
+    if (rules->archive_bytes > 0) {
+        DR_TRY(dr_findings_of_archives(q, rules, out, err));
+    }
+    DR_TRY(dr_findings_of_erasures(q, out, err));
+    DR_TRY(dr_findings_of_keys(q, out, err));
+    DR_TRY(dr_findings_of_policies(q, out, err));
+    DR_TRY(dr_findings_of_access(q, out, err));
+    DR_TRY(dr_findings_of_holds(q, rules->counts_holds, out, err));
+    DR_TRY(dr_findings_of_state(q, out, err));
+    if (rules->asks_nodes) {
+        DR_TRY(dr_findings_of_partitions(q, out, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_health_look(struct dr_queue *q, const struct dr_context *context,
                             const struct dr_health_rules *rules, struct dr_health_report *out,
                             struct dr_err *err)
 {
     dr_custody_compare_mark(q, rules->counts_holds);
     *out = (struct dr_health_report){.at = dr_queue_now(q)};
-    enum dr_code rc = dr_queue_numbers(q, out->at, out->at - day_ms, &out->numbers, err);
-    if (rc == DR_OK) {
-        rc = look_at_ops(q, rules, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_is_shared(q) ? look_at_daemons(q, out, err)
-                                   : look_at_workers(q, rules, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = look_at_numbers(rules, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_tables(q, rules->asks_nodes ? context : NULL, rules->node_wait_ms, out,
-                                   err);
-    }
-    if (rc == DR_OK && rules->archive_bytes > 0) {
-        rc = dr_findings_of_archives(q, rules, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_erasures(q, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_keys(q, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_policies(q, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_access(q, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_holds(q, rules->counts_holds, out, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_findings_of_state(q, out, err);
-    }
-    if (rc == DR_OK && rules->asks_nodes) {
-        rc = dr_findings_of_partitions(q, out, err);
-    }
+    const enum dr_code rc = look_at_all(q, context, rules, out, err);
     out->is_healthy = true;
     for (uint32_t i = 0; i < out->count; i++) {
         out->is_healthy &= !out->finding[i].is_issue;

@@ -536,9 +536,22 @@ static enum dr_code look_at_space(struct dr_queue *q, struct dr_health_report *r
                           err);
 }
 
+static void dr_auto_look(struct look *l)
+{
+    for (int t = 0; t < TOPICS; t++) {
+        json_decref(l->details[t]);
+    }
+    dr_census_fini(&l->census);
+    json_decref(l->told_urls);
+    json_decref(l->was_damaged);
+    json_decref(l->is_damaged);
+    dr_free(l->folders.at);
+}
+
 enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_rules *rules,
                                      struct dr_health_report *r, struct dr_err *err)
 {
+    DR_AUTO(look)
     struct look l = {.queue = q,
                      .now = r->at,
                      .is_damaged = json_object(),
@@ -547,26 +560,14 @@ enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_
     for (int t = 0; t < TOPICS; t++) {
         l.details[t] = json_array();
     }
-    enum dr_code rc = dr_census_take(q, &l.census, err);
+    DR_TRY(dr_census_take(q, &l.census, err));
     l.is_brief = l.census.count > 0 && !rules->is_scheduled;
-    if (rc == DR_OK) {
-        load_state(&l);
-        rc = look_at_archives(&l, err);
-    }
-    if (rc == DR_OK) {
-        save_state(&l);
-    }
+    load_state(&l);
+    DR_TRY(look_at_archives(&l, err));
+    save_state(&l);
     for (int t = 0; t < TOPICS; t++) {
-        if (rc == DR_OK) {
-            rc = dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
-                                json_incref(l.details[t]), topics[t].advice, err);
-        }
-        json_decref(l.details[t]);
+        DR_TRY(dr_finding_add(r, topics[t].type, topics[t].is_issue, l.count[t],
+                              json_incref(l.details[t]), topics[t].advice, err));
     }
-    dr_census_fini(&l.census);
-    json_decref(l.told_urls);
-    json_decref(l.was_damaged);
-    json_decref(l.is_damaged);
-    dr_free(l.folders.at);
-    return rc == DR_OK ? look_at_space(q, r, err) : rc;
+    return look_at_space(q, r, err);
 }

@@ -24,26 +24,25 @@ static enum dr_code look_at(void *arg, const struct dr_erasure *e, struct dr_err
     return DR_OK;
 }
 
+static void dr_auto_look(struct look *l)
+{
+    json_decref(l->undone);
+    json_decref(l->unfinal);
+}
+
 enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                      struct dr_err *err)
 {
-    struct look l = {q, json_array(), json_array()};
-    enum dr_code rc = dr_queue_each_erasure(q, INT64_MAX, look_at, &l, err);
-    if (rc == DR_OK) {
-        rc = dr_finding_add(r, "overdue_erasures", true, json_array_size(l.undone),
-                            json_incref(l.undone),
-                            "these requests are past their due date; drover explain OPERATION says "
-                            "why, and drover run OPERATION finishes one",
-                            err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_finding_add(r, "unfinalized_erasures", false, json_array_size(l.unfinal),
-                            json_incref(l.unfinal),
-                            "their undo period has ended; drover subject finalize --due makes them "
-                            "final, unless drover subject list names a legal hold",
-                            err);
-    }
-    json_decref(l.undone);
-    json_decref(l.unfinal);
-    return rc;
+    DR_AUTO(look) struct look l = {q, json_array(), json_array()};
+    DR_TRY(dr_queue_each_erasure(q, INT64_MAX, look_at, &l, err));
+    DR_TRY(dr_finding_add(r, "overdue_erasures", true, json_array_size(l.undone),
+                          json_incref(l.undone),
+                          "these requests are past their due date; drover explain OPERATION says "
+                          "why, and drover run OPERATION finishes one",
+                          err));
+    return dr_finding_add(r, "unfinalized_erasures", false, json_array_size(l.unfinal),
+                          json_incref(l.unfinal),
+                          "their undo period has ended; drover subject finalize --due makes them "
+                          "final, unless drover subject list names a legal hold",
+                          err);
 }

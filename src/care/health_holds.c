@@ -8,9 +8,12 @@
 enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct dr_health_report *r,
                                   struct dr_err *err)
 {
-    json_t *holds = NULL, *h = NULL, *shrunken = json_array(), *uncounted = json_array();
+    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(json) json_t *shrunken = json_array();
+    DR_AUTO(json) json_t *uncounted = json_array();
+    json_t *h = NULL;
     const char *mark = NULL;
-    enum dr_code rc = dr_legal_recount(q, asks_stores, &holds, err);
+    DR_TRY(dr_legal_recount(q, asks_stores, &holds, err));
     json_object_foreach(holds, mark, h)
     {
         json_t *name = json_object_get(h, "hold"), *reason = json_object_get(h, "reason");
@@ -24,20 +27,12 @@ enum dr_code dr_findings_of_holds(struct dr_queue *q, bool asks_stores, struct d
             dr_json_push(&uncounted, json_pack("{s:O, s:O}", "hold", name, "reason", reason));
         }
     }
-    if (rc == DR_OK) {
-        rc = dr_finding_add(r, "shrunken_holds", true, json_array_size(shrunken),
-                            json_incref(shrunken),
-                            "find out what removed or changed the items, and bring them back; to "
-                            "accept the loss, add the hold under a new name and release this one",
-                            err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_finding_add(r, "uncounted_holds", false, json_array_size(uncounted),
-                            json_incref(uncounted),
-                            "a loss of their items would go unnoticed; fix the cause", err);
-    }
-    json_decref(holds);
-    json_decref(shrunken);
-    json_decref(uncounted);
-    return rc;
+    DR_TRY(dr_finding_add(r, "shrunken_holds", true, json_array_size(shrunken),
+                          json_incref(shrunken),
+                          "find out what removed or changed the items, and bring them back; to "
+                          "accept the loss, add the hold under a new name and release this one",
+                          err));
+    return dr_finding_add(r, "uncounted_holds", false, json_array_size(uncounted),
+                          json_incref(uncounted),
+                          "a loss of their items would go unnoticed; fix the cause", err);
 }

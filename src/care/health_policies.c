@@ -42,18 +42,18 @@ enum dr_code dr_findings_of_policies(struct dr_queue *q, struct dr_health_report
                                      struct dr_err *err)
 {
     DR_AUTO(json) json_t *all = NULL;
-    enum dr_code rc = dr_policy_list(q, &all, err);
+    DR_TRY(dr_policy_list(q, &all, err));
     json_t *file = json_object_get(all, "file");
     if (json_is_string(json_object_get(file, "error"))) {
-        rc = dr_finding_add(r, "wrong_policy_file", true, 1, json_pack("[O]", file),
-                            "drover policy check lists the mistakes; until they are corrected, a "
-                            "daemon runs the old policies",
-                            err);
+        DR_TRY(dr_finding_add(r, "wrong_policy_file", true, 1, json_pack("[O]", file),
+                              "drover policy check lists the mistakes; until they are corrected, a "
+                              "daemon runs the old policies",
+                              err));
     }
-    for (size_t i = 0; rc == DR_OK && i < sizeof topics / sizeof topics[0]; i++) {
+    for (size_t i = 0; i < sizeof topics / sizeof topics[0]; i++) {
         json_t *details = details_of(&topics[i], json_object_get(all, "policies"));
         DR_TRY(dr_finding_add(r, topics[i].type, topics[i].is_issue, json_array_size(details),
                               details, topics[i].advice, err));
     }
-    return rc;
+    return DR_OK;
 }

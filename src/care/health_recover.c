@@ -60,13 +60,12 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     if (!can_heal(s)) {
         return ask_person(v, what, dr_secrecy_conceal(s->last_error), err);
     }
-    enum dr_code rc = dr_queue_count_events(v->queue, s->op_id, &retry, &retries, err);
-    if (rc == DR_OK && retries >= RETRIES_MAX) {
+    DR_TRY(dr_queue_count_events(v->queue, s->op_id, &retry, &retries, err));
+    if (retries >= RETRIES_MAX) {
         return ask_person(v, what, dr_secrecy_conceal(s->last_error), err);
     }
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
     (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);
-    DR_TRY(rc);
     DR_TRY(dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err));
     if (dr_queue_redrive(v->queue, s->op_id, s->id, v->by, &count, &failure) != DR_OK) {
         return fail(v, what, failure.msg, err);
@@ -115,14 +114,12 @@ static enum dr_code heal_ops(struct recovery *v, const struct dr_finding *f, str
 {
     size_t i;
     json_t *one;
-    enum dr_code rc = act(v, "quarantined steps with temporary errors were queued again", err);
+    DR_TRY(act(v, "quarantined steps with temporary errors were queued again", err));
     json_array_foreach(f->details, i, one)
     {
-        if (rc == DR_OK) {
-            rc = heal_op(v, dr_json_get_integer(one, "operation"), err);
-        }
+        DR_TRY(heal_op(v, dr_json_get_integer(one, "operation"), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- the rest ----------------------------------------------------------------------------------
@@ -262,12 +259,21 @@ static enum dr_code answer_all(struct recovery *v, const struct dr_health_report
     return DR_OK;
 }
 
+static void dr_auto_recovery(struct recovery *v)
+{
+    json_decref(v->actions);
+    json_decref(v->recovered);
+    json_decref(v->failed);
+    json_decref(v->person);
+}
+
 enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
                                const struct dr_health_report *r, const char *by, json_t **out,
                                struct dr_err *err)
 {
     char at[32];
     char what[96];
+    DR_AUTO(recovery)
     struct recovery v = {.queue = q,
                          .context = context,
                          .by = by,
@@ -276,24 +282,18 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
                          .failed = json_array(),
                          .person = json_array()};
     *out = NULL;
-    enum dr_code rc = dr_queue_own(q, err);
-    if (rc == DR_OK) {
-        rc = answer_all(&v, r, err);
-    }
-    if (rc == DR_OK && json_array_size(v.recovered) > 0) {
+    DR_TRY(dr_queue_own(q, err));
+    DR_TRY(answer_all(&v, r, err));
+    if (json_array_size(v.recovered) > 0) {
         (void)snprintf(what, sizeof what, "recovery: %zu recovered, %zu failed",
                        json_array_size(v.recovered), json_array_size(v.failed));
-        rc = dr_queue_audit(q, 0, by, what, err);
+        DR_TRY(dr_queue_audit(q, 0, by, what, err));
     }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:s, s:O, s:O, s:O, s:O}", "timestamp",
-                         dr_wall_text(dr_wall_now(), at, sizeof at), "actions_taken", v.actions,
-                         "recovered", v.recovered, "failed", v.failed, "needs_a_person", v.person);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+    *out = json_pack("{s:s, s:O, s:O, s:O, s:O}", "timestamp",
+                     dr_wall_text(dr_wall_now(), at, sizeof at), "actions_taken", v.actions,
+                     "recovered", v.recovered, "failed", v.failed, "needs_a_person", v.person);
+    if (*out == NULL) {
+        return dr_fail_text(err);
     }
-    json_decref(v.actions);
-    json_decref(v.recovered);
-    json_decref(v.failed);
-    json_decref(v.person);
-    return rc;
+    return DR_OK;
 }

@@ -18,11 +18,10 @@ enum dr_code dr_findings_of_state(struct dr_queue *q, struct dr_health_report *r
     char reached[DR_ERR_BYTES];
     char erasures[DR_ERR_BYTES];
     DR_TRY(dr_queue_policy_fact(q, DR_FACT_LOST_ERASURES, erasures, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || erasures[0] == '\0' ||
-        (rc = dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err)) != DR_OK) {
-        return rc;
+    if (erasures[0] == '\0') {
+        return DR_OK;
     }
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_REACHED, reached, err));
     const json_int_t lost = strtoll(erasures, NULL, 10);
     return dr_finding_add(r, "restored_state", lost > 0, 1,
                           json_pack("[{s:I, s:I}]", "reached_operation", strtoll(reached, NULL, 10),

@@ -36,10 +36,8 @@ enum dr_code dr_hook_post(const char *url, const char *text, struct dr_err *err)
                                       .body_bytes = strlen(text),
                                       .content_type = "application/json",
                                       .is_once = true};
-    enum dr_code rc = dr_http_create(&config, &h, err);
-    if (rc == DR_OK) {
-        rc = dr_http_start(h, &r, err);
-    }
+    DR_TRY(dr_http_create(&config, &h, err));
+    enum dr_code rc = dr_http_start(h, &r, err);
     dr_mono_ms until = dr_mono_now() + HOOK_MS + 500;
     while (rc == DR_OK && !has && dr_mono_now() < until) {
         rc = dr_http_wait(h, 200, &answer, &has, err);

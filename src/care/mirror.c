@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -29,7 +30,6 @@ enum {
     SHARED_EVENT_MS = 1000,
     RETRY_FIRST_MS = 1000,
     RETRY_MAX_MS = 60000,
-    ROOM_FIRST = 16,
     MARK_BYTES = 17,
     NOTE_BYTES = 96,
 };
@@ -84,11 +84,10 @@ struct wish_of_request {
     uint64_t place;
 };
 
-static void drop_wish(struct wish_of_request *w)
+static void dr_auto_wish(struct wish_of_request *w)
 {
     dr_free(w->text);
     dr_free(w->url);
-    *w = (struct wish_of_request){0};
 }
 
 /* Leaves w->url NULL when no records are asked for. */
@@ -96,13 +95,12 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
                               struct wish_of_request *w, struct dr_err *err)
 {
     DR_AUTO(json) json_t *j = NULL;
-    *w = (struct wish_of_request){0};
-    enum dr_code rc = dr_queue_texts(m->config.queue, op->id, &w->text, NULL, NULL, err);
-    if (rc == DR_OK && dr_json_scan_has_key(w->text, "status_database")) {
-        rc = dr_json_parse("stored request", w->text, strlen(w->text), &j, err);
+    DR_TRY(dr_queue_texts(m->config.queue, op->id, &w->text, NULL, NULL, err));
+    if (dr_json_scan_has_key(w->text, "status_database")) {
+        DR_TRY(dr_json_parse("stored request", w->text, strlen(w->text), &j, err));
     }
     const char *database = dr_json_get_text_or(j, "status_database", "");
-    if (rc == DR_OK && database[0] != '\0') {
+    if (database[0] != '\0') {
         const char *own = dr_json_get_text_or(j, "store", op->store_url);
         const char *target = dr_json_get_text_or(j, "database", op->target);
         w->url = dr_strdup(dr_json_get_text_or(j, "status_store", own));
@@ -111,10 +109,7 @@ static enum dr_code read_wish(struct dr_mirror *m, const struct dr_op *op,
         w->place = dr_fnv1a(w->place, database, strlen(database) + 1);
         w->place = dr_fnv1a(w->place, target, strlen(target) + 1);
     }
-    if (rc != DR_OK) {
-        drop_wish(w);
-    }
-    return rc;
+    return DR_OK;
 }
 
 /* --- what was written before -------------------------------------------------------------------
@@ -169,19 +164,13 @@ static struct tracked *find_op(struct dr_mirror *m, int64_t id)
 static enum dr_code track(struct dr_mirror *m, const struct dr_op *op, struct tracked **out,
                           struct dr_err *err)
 {
-    struct wish_of_request w;
+    DR_AUTO(wish) struct wish_of_request w = {0};
     DR_TRY(read_wish(m, op, &w, err));
     struct tracked fresh = {.id = op->id, .is_wanted = w.url != NULL, .place = w.place};
-    drop_wish(&w);
     if (fresh.is_wanted && op->ended_at != 0 && was_written(m, op->id, mark_of(op))) {
         fresh.written = mark_of(op);
     }
-    if (m->count == m->room) {
-        size_t room = m->room == 0 ? ROOM_FIRST : m->room * 2;
-        struct tracked *grown = dr_realloc(m->op, room * sizeof *grown);
-        m->op = grown;
-        m->room = room;
-    }
+    DR_ARRAY_GROW(m->op, m->count, m->room);
     m->op[m->count] = fresh;
     *out = &m->op[m->count++];
     return DR_OK;
@@ -243,10 +232,8 @@ static enum dr_code publish_state(const struct wish_of_request *w, const char *s
                                   struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    enum dr_code rc = dr_store_open(w->url, &store, err);
-    if (rc == DR_OK) {
-        rc = dr_store_publish(store, w->text, state, err);
-    }
+    DR_TRY(dr_store_open(w->url, &store, err));
+    const enum dr_code rc = dr_store_publish(store, w->text, state, err);
     dr_store_close(store);
     return rc;
 }
@@ -274,37 +261,29 @@ static enum dr_code bring_up(struct dr_mirror *m, struct tracked *t, bool *did_o
                              struct dr_err *err)
 {
     struct dr_op op;
-    struct wish_of_request w = {0};
-    struct dr_account *a = NULL;
+    DR_AUTO(wish) struct wish_of_request w = {0};
+    DR_AUTO(account) struct dr_account *a = NULL;
     *did_out = false;
     /* Read the mark before the account, so that a change in between causes another update. */
-    enum dr_code rc = dr_queue_op(m->config.queue, t->id, &op, err);
+    const enum dr_code rc = dr_queue_op(m->config.queue, t->id, &op, err);
     if (rc == DR_NOT_FOUND) { /* forgotten by a cleanup */
         t->is_wanted = false;
         return DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = read_wish(m, &op, &w, err);
+    DR_TRY(rc);
+    DR_TRY(read_wish(m, &op, &w, err));
+    if (w.url == NULL) {
+        return DR_OK;
     }
-    if (rc != DR_OK || w.url == NULL) {
-        goto out;
-    }
-    rc = dr_account_make(m->config.queue, t->id, &a, err);
-    if (rc == DR_OK) {
-        rc = write_state(t, &w, a, did_out, err);
-    }
-    if (rc == DR_OK) {
-        t->mark = mark_of(&op);
-        t->written = t->mark;
-        t->is_forced = false;
-    }
-    if (rc == DR_OK && op.ended_at != 0 && !was_written(m, t->id, t->mark)) {
+    DR_TRY(dr_account_make(m->config.queue, t->id, &a, err));
+    DR_TRY(write_state(t, &w, a, did_out, err));
+    t->mark = mark_of(&op);
+    t->written = t->mark;
+    t->is_forced = false;
+    if (op.ended_at != 0 && !was_written(m, t->id, t->mark)) {
         note_written(m, t->id, t->mark);
     }
-out:
-    dr_account_destroy(a);
-    drop_wish(&w);
-    return rc;
+    return DR_OK;
 }
 
 static void note_failure(struct dr_mirror *m, struct tracked *t, bool is_last,

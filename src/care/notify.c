@@ -233,9 +233,9 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
     char at[32];
     char host[DR_NAME_BYTES] = "";
     DR_AUTO(json) json_t *events = NULL;
-    enum dr_code rc = dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err);
+    DR_TRY(dr_policy_events(n->queue, n->since - OVERLAP_MS, &events, err));
     (void)gethostname(host, sizeof host - 1);
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(events); i++) {
+    for (size_t i = 0; i < json_array_size(events); i++) {
         const char *id = dr_json_get_text(json_array_get(events, i), "id");
         DR_TRY(dr_json_set(seen, id, json_true(), err));
         if (json_object_get(n->seen, id) == NULL) {
@@ -247,35 +247,35 @@ static enum dr_code look_at_policies(struct dr_notifier *n, json_t *seen, struct
             DR_TRY(enqueue(n, payload, err));
         }
     }
-    return rc;
+    return DR_OK;
+}
+
+/* Queues the events since n->since, and notes all of them in `seen`. */
+static enum dr_code look_at_all(struct dr_notifier *n, json_t *seen, struct dr_err *err)
+{
+    struct dr_op_ids ids = {.count = DR_WATCH_OPS};
+    int64_t after = 0;
+    while (ids.count == DR_WATCH_OPS) {
+        DR_TRY(dr_queue_resting(n->queue, n->since, after, &ids, err));
+        for (uint32_t i = 0; i < ids.count; i++) {
+            after = ids.id[i];
+            DR_TRY(look_at(n, after, seen, err));
+        }
+    }
+    DR_TRY(dr_queue_each_final_erasure(n->queue, n->since, look_at_final,
+                                       &(struct final_look){n, seen}, err));
+    return look_at_policies(n, seen, err);
 }
 
 static void look(struct dr_notifier *n)
 {
     struct dr_err err = {0};
-    struct dr_op_ids ids = {.count = DR_WATCH_OPS};
     const dr_wall_ms now = dr_queue_now(n->queue);
-    int64_t after = 0;
     json_t *seen = json_object();
-    enum dr_code rc = DR_OK;
     if (n->since > now) { /* the clock was set back */
         n->since = now - LOOK_MS;
     }
-    while (rc == DR_OK && ids.count == DR_WATCH_OPS) {
-        rc = dr_queue_resting(n->queue, n->since, after, &ids, &err);
-        for (uint32_t i = 0; rc == DR_OK && i < ids.count; i++) {
-            after = ids.id[i];
-            rc = look_at(n, after, seen, &err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_each_final_erasure(n->queue, n->since, look_at_final,
-                                         &(struct final_look){n, seen}, &err);
-    }
-    if (rc == DR_OK) {
-        rc = look_at_policies(n, seen, &err);
-    }
-    if (rc != DR_OK) {
+    if (look_at_all(n, seen, &err) != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "notifications are delayed", &err);
         (void)json_object_update(seen, n->seen);
         n->looked_at = 0;

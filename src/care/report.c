@@ -136,7 +136,7 @@ struct sources {
     uint64_t late, held;
 };
 
-static void drop_sources(struct sources *s)
+static void dr_auto_sources(struct sources *s)
 {
     dr_account_destroy(s->account);
     json_decref(s->summary);
@@ -148,34 +148,18 @@ static void drop_sources(struct sources *s)
 static enum dr_code read_sources(struct dr_queue *q, int64_t op_id, struct sources *s,
                                  struct dr_err *err)
 {
-    *s = (struct sources){.account = NULL};
-    enum dr_code rc = dr_queue_op(q, op_id, &s->op, err);
-    if (rc == DR_OK) {
-        rc = dr_account_make(q, op_id, &s->account, err);
+    DR_TRY(dr_queue_op(q, op_id, &s->op, err));
+    DR_TRY(dr_account_make(q, op_id, &s->account, err));
+    DR_TRY(dr_job_read_summary(q, op_id, &s->summary, err));
+    s->notes = notes_of(s->summary);
+    DR_TRY(s->notes == NULL ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err));
+    DR_TRY(dr_queue_late(q, op_id, &s->late, err));
+    DR_TRY(dr_legal_hold_count_left(q, op_id, &s->held, err));
+    DR_TRY(dr_certificate_read(q, op_id, &s->certificate, err));
+    if (dr_show_not_restored(&s->op) > 0) {
+        DR_TRY(dr_conflicts_read(q, op_id, &s->conflicts, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_job_read_summary(q, op_id, &s->summary, err);
-    }
-    if (rc == DR_OK) {
-        s->notes = notes_of(s->summary);
-        rc = s->notes == NULL ? dr_fail_text(err) : dr_queue_notes(q, op_id, s->notes, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_late(q, op_id, &s->late, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_count_left(q, op_id, &s->held, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_certificate_read(q, op_id, &s->certificate, err);
-    }
-    if (rc == DR_OK && dr_show_not_restored(&s->op) > 0) {
-        rc = dr_conflicts_read(q, op_id, &s->conflicts, err);
-    }
-    if (rc != DR_OK) {
-        drop_sources(s);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
@@ -216,7 +200,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
 
 enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
 {
-    struct sources s;
+    DR_AUTO(sources) struct sources s = {0};
     *out = NULL;
     DR_TRY(read_sources(q, op_id, &s, err));
     json_t *j = json_object();
@@ -227,7 +211,6 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
     } else {
         *out = j;
     }
-    drop_sources(&s);
     return rc;
 }
 
@@ -264,7 +247,7 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                             struct dr_str *out, struct dr_err *err)
 {
-    struct sources s;
+    DR_AUTO(sources) struct sources s = {0};
     char path[PATH_BYTES];
     char bytes[NUMBER_BYTES];
     DR_TRY(read_sources(q, op_id, &s, err));
@@ -292,7 +275,6 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_show_incomplete(&s.op, out);
         dr_str_addc(out, '\n');
     }
-    drop_sources(&s);
     return DR_OK;
 }
 
@@ -346,24 +328,17 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
 enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                             struct dr_err *err)
 {
-    struct dr_account *a = NULL;
+    DR_AUTO(account) struct dr_account *a = NULL;
     DR_AUTO(json) json_t *summary = NULL;
     *out = NULL;
-    enum dr_code rc = dr_plan_to_json(p, false, &summary, err);
-    if (rc == DR_OK) {
-        rc = dr_account_of_plan(p, &a, err);
+    DR_TRY(dr_plan_to_json(p, false, &summary, err));
+    DR_TRY(dr_account_of_plan(p, &a, err));
+    DR_AUTO(json) json_t *j = json_object();
+    if (fill_plan(j, summary, a, took_ms) != 0) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK) {
-        json_t *j = json_object();
-        if (fill_plan(j, summary, a, took_ms) != 0) {
-            json_decref(j);
-            rc = dr_fail_text(err);
-        } else {
-            *out = j;
-        }
-    }
-    dr_account_destroy(a);
-    return rc;
+    *out = json_incref(j);
+    return DR_OK;
 }
 
 /* --- the file ----------------------------------------------------------------------------------

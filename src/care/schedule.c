@@ -450,9 +450,8 @@ static enum dr_code prepare(struct dr_scheduler *t, struct dr_err *err)
     struct dr_alert_rules alerts;
     const json_t *config = t->config.config;
     DR_TRY(parse_schedule(config, &t->schedule, err));
-    enum dr_code rc = dr_health_rules_of(config, &t->rules, err);
+    DR_TRY(dr_health_rules_of(config, &t->rules, err));
     t->rules.is_scheduled = true;
-    DR_TRY(rc);
     DR_TRY(dr_alert_rules_parse(json_object_get(config, "alerts"), &alerts, err));
     dr_alerter_create(t->config.queue, &alerts, t->config.log, &t->alerter);
     for (int r = 0; r < ROUNDS; r++) {

@@ -4,18 +4,8 @@
 
 #include "base/named.h"
 #include "cli/cli_private.h"
+#include "engine/address/address.h"
 #include "engine/plan/columns.h"
-
-static enum dr_code connect_to(const char *name, struct dr_err *err)
-{
-    struct dr_store *store = NULL;
-    struct dr_store_identity identity;
-    DR_TRY(dr_store_open(name, &store, err));
-    /* Some stores connect only when they are first used. */
-    const enum dr_code rc = dr_store_identify(store, NULL, &identity, err);
-    dr_store_close(store);
-    return rc;
-}
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
@@ -56,9 +46,11 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
     json_array_foreach(list, i, store)
     {
         struct dr_err why = {0};
+        struct dr_store_identity identity;
         const char *name = dr_json_get_text(store, "name");
-        const enum dr_code found =
-            dr_args_has(c->args, "connect") ? connect_to(name, &why) : dr_named_check(name, &why);
+        const enum dr_code found = dr_args_has(c->args, "connect")
+                                       ? dr_address_identify(name, NULL, &identity, &why)
+                                       : dr_named_check(name, &why);
         if (found != DR_OK) {
             *exit_out = (int)dr_exit_of(found, DR_AT_STORE);
         }

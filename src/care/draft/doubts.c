@@ -23,21 +23,23 @@ bool draft_is_polymorphic(const json_t *table, const json_t *column)
 static bool is_loose_link(const json_t *tables, const json_t *table, const json_t *column)
 {
     const bool is_id = strcasestr(name_of(column), "id") != NULL;
-    bool is_so = false;
+    bool is_link = false;
     if (dr_guess_link(table, column) != NULL) {
         return false;
     }
-    for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
+    for (size_t i = 0; !is_link && i < json_array_size(tables); i++) {
         const json_t *other = json_array_get(tables, i);
-        is_so = dr_json_get_flag(other, "is_placed") &&
-                ((is_id && dr_guess_refers_to(column, name_of(other))) ||
-                 (dr_guess_has_key_name(tables, table, column, other) && draft_holds_users(other)));
+        is_link =
+            dr_json_get_flag(other, "is_placed") &&
+            ((is_id && dr_guess_refers_to(column, name_of(other))) ||
+             (dr_guess_has_key_name(tables, table, column, other) && draft_holds_users(other)));
     }
     json_t *personal =
-        is_so && !dr_json_get_flag(table, "is_placed") ? draft_personal_columns(table) : NULL;
-    is_so = is_so && json_array_size(personal) == 0 && !dr_guess_refers_to(column, name_of(table));
+        is_link && !dr_json_get_flag(table, "is_placed") ? draft_personal_columns(table) : NULL;
+    is_link =
+        is_link && json_array_size(personal) == 0 && !dr_guess_refers_to(column, name_of(table));
     json_decref(personal);
-    return is_so;
+    return is_link;
 }
 
 const struct draft_doubt *draft_doubt_about(const json_t *outline, const json_t *table,

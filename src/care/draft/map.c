@@ -575,39 +575,39 @@ static void add_places(struct drafter *d, const json_t *tables)
     review_tables(d, tables);
 }
 
+static void dr_auto_drafter(struct drafter *d)
+{
+    dr_str_fini(&d->review);
+    dr_str_fini(&d->lead);
+    dr_str_fini(&d->places);
+    json_decref(d->used);
+}
+
 enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,
                           struct dr_err *err)
 {
     const bool is_named = dr_named_is_name(source->url);
+    DR_AUTO(drafter)
     struct drafter d = {.store = is_named ? source->url : "db", .used = json_object()};
     DR_AUTO(json) json_t *outline = NULL;
-    enum dr_code rc = draft_read(source, false, &outline, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(draft_read(source, false, &outline, err));
     d.outline = outline;
     add_places(&d, json_object_get(outline, "tables"));
     if (d.places.len == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "no table is called like users or customers, and none has an email or a "
-                     "user_id; write the map by hand (docs/erasure.md)");
-    } else {
-        dr_str_addf(out, "%sidentities: [%s%s%s]\n\n", heading, d.has_email ? "email" : "",
-                    d.has_email && d.has_id ? ", " : "", d.has_id ? d.id_identity : "");
-        if (!is_named) {
-            dr_str_add(out, "stores:\n");
-            draft_add_store(out, "  ", d.store, source->url);
-            dr_str_addc(out, '\n');
-        }
-        dr_str_addf(out, "places:\n%.*s%s%.*s", (int)d.lead_at, d.places.data, dr_str_text(&d.lead),
-                    (int)(d.review_at - d.lead_at), d.places.data + d.lead_at);
-        add_review(out, "    ", &d.review);
-        dr_str_add(out, dr_str_text(&d.places) + d.review_at);
+        return dr_fail(err, DR_NOT_FOUND,
+                       "no table is called like users or customers, and none has an email or a "
+                       "user_id; write the map by hand (docs/erasure.md)");
     }
-out:
-    dr_str_fini(&d.review);
-    dr_str_fini(&d.lead);
-    dr_str_fini(&d.places);
-    json_decref(d.used);
-    return rc;
+    dr_str_addf(out, "%sidentities: [%s%s%s]\n\n", heading, d.has_email ? "email" : "",
+                d.has_email && d.has_id ? ", " : "", d.has_id ? d.id_identity : "");
+    if (!is_named) {
+        dr_str_add(out, "stores:\n");
+        draft_add_store(out, "  ", d.store, source->url);
+        dr_str_addc(out, '\n');
+    }
+    dr_str_addf(out, "places:\n%.*s%s%.*s", (int)d.lead_at, d.places.data, dr_str_text(&d.lead),
+                (int)(d.review_at - d.lead_at), d.places.data + d.lead_at);
+    add_review(out, "    ", &d.review);
+    dr_str_add(out, dr_str_text(&d.places) + d.review_at);
+    return DR_OK;
 }

@@ -73,13 +73,22 @@ static void join_words(const char *found, const char *planned, dr_wall_ms planne
     }
 }
 
+enum dr_code dr_address_identify(const char *url, const char *node, struct dr_store_identity *out,
+                                 struct dr_err *err)
+{
+    struct dr_store *store = NULL;
+    DR_TRY(dr_store_open(url, &store, err));
+    const enum dr_code rc = dr_store_identify(store, node, out, err);
+    dr_store_close(store);
+    return rc;
+}
+
 enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_identity *planned,
                               const char *url, bool is_trusted,
                               char words_out[DR_STORE_IDENTITY_BYTES], struct dr_err *err)
 {
     char shown[SHOWN_BYTES];
     char own[SHOWN_BYTES];
-    struct dr_store *store = NULL;
     struct dr_store_identity found = {0};
     (void)dr_url_redact(op->store_url, own, sizeof own);
     if (strlen(url) >= DR_URL_BYTES) {
@@ -90,11 +99,7 @@ enum dr_code dr_address_check(const struct dr_op *op, const struct dr_store_iden
     if (!dr_url_is_same_engine(op->store_url, url) && !(is_sharded && is_trusted)) {
         return dr_fail(err, DR_INPUT, "url: must be of the same kind as the operation's, %s", own);
     }
-    enum dr_code rc = dr_store_open(url, &store, err);
-    if (rc == DR_OK) {
-        rc = dr_store_identify(store, NULL, &found, err);
-    }
-    dr_store_close(store);
+    const enum dr_code rc = dr_address_identify(url, NULL, &found, err);
     join_words(is_trusted ? found.database : "", planned->database, op->created_at, words_out);
     DR_TRY(rc);
     if (is_trusted ||
@@ -120,22 +125,15 @@ enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by
         return dr_fail(err, DR_REFUSED, "operation %" PRId64 " has not ended; stop it first",
                        op_id);
     }
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = dr_address_read_plan(q, op_id, &plan, err)) == DR_OK) {
-        rc = dr_address_check(&op, &plan.identity, op.store_url, true, words, err);
-    }
-    return rc == DR_OK ? dr_queue_set_identity(q, op_id, words, by, err) : rc;
+    DR_TRY(dr_address_read_plan(q, op_id, &plan, err));
+    DR_TRY(dr_address_check(&op, &plan.identity, op.store_url, true, words, err));
+    return dr_queue_set_identity(q, op_id, words, by, err);
 }
 
 enum dr_code dr_address_check_login(const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_store *store = NULL;
     struct dr_store_identity found;
-    enum dr_code rc = dr_store_open(op->store_url, &store, err);
-    if (rc == DR_OK) {
-        rc = dr_store_identify(store, NULL, &found, err);
-    }
-    dr_store_close(store);
+    const enum dr_code rc = dr_address_identify(op->store_url, NULL, &found, err);
     if (rc == DR_DENIED || rc == DR_INPUT || rc == DR_NOT_FOUND) {
         dr_wrap(err, "operation %" PRId64 " needs --url with today's address and password", op->id);
         return rc;
@@ -149,18 +147,12 @@ enum dr_code dr_address_check_name(const char *url, const struct dr_store_identi
 {
     char name[DR_NAMED_NAME_BYTES];
     DR_AUTO(free) char *today = NULL;
-    struct dr_store *store = NULL;
     struct dr_store_identity found = {0};
-    enum dr_code rc = dr_named_record(url, &today, err);
+    DR_TRY(dr_named_record(url, &today, err));
     const bool has_moved = today != NULL && !dr_url_is_same_place(url, today);
     if (has_moved && dr_url_is_same_engine(url, today)) {
-        rc = dr_store_open(today, &store, err);
+        DR_TRY(dr_address_identify(today, NULL, &found, err));
     }
-    if (store != NULL) {
-        rc = dr_store_identify(store, NULL, &found, err);
-    }
-    dr_store_close(store);
-    DR_TRY(rc);
     if (!has_moved || dr_identity_shares_word(planned->database, found.database)) {
         return DR_OK;
     }

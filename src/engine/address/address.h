@@ -28,6 +28,9 @@ DR_MUST enum dr_code dr_address_confirm_sql(const void *plan, struct dr_sqldb *d
 DR_MUST enum dr_code dr_address_accept(struct dr_queue *q, int64_t op_id, const char *by,
                                        struct dr_err *err);
 
+/* dr_store_identify on a connection of its own. */
+DR_MUST enum dr_code dr_address_identify(const char *url, const char *node,
+                                         struct dr_store_identity *out, struct dr_err *err);
 /* Connects to `url`. DR_REFUSED unless it leads to the database of the plan, or `is_trusted`.
  * `words_out` gets the words by which the operation knows its database from then on. */
 DR_MUST enum dr_code dr_address_check(const struct dr_op *op,

@@ -106,14 +106,12 @@ enum dr_code dr_inventory_take(struct dr_queue *q, const struct dr_op *op, struc
                                struct dr_err *err)
 {
     *out = (struct dr_inventory){.place = dr_custody_place(q, op)};
-    enum dr_code rc = dr_archive_list_segments(&out->place, &out->found, err);
+    DR_TRY(dr_archive_list_segments(&out->place, &out->found, err));
     out->strangers = out->found.count;
-    if (rc == DR_OK) {
-        rc = load_manifest(q, out, err);
-    }
+    DR_TRY(load_manifest(q, out, err));
     out->is_queue_behind = op->ended_at != 0 && get_fact(out, "ended_ms") > op->ended_at &&
                            get_fact(out, "items_done") > (json_int_t)op->items_done;
-    return rc == DR_OK ? take_steps(q, op, out, err) : rc;
+    return take_steps(q, op, out, err);
 }
 
 enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
@@ -125,8 +123,8 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
     if (rc != DR_OK && !dr_inventory_is_damage(&place->repository, rc)) {
         return dr_fail(err, rc, "%s", out->manifest_error.msg);
     }
-    rc = dr_archive_list_segments(place, &out->found, err);
-    for (size_t i = 0, k = 0; rc == DR_OK && (i < listed->count || k < out->found.count);) {
+    DR_TRY(dr_archive_list_segments(place, &out->found, err));
+    for (size_t i = 0, k = 0; (i < listed->count || k < out->found.count);) {
         const struct dr_archive_object found = {.id = k < out->found.count ? out->found.at[k].id
                                                                            : INT64_MAX};
         const bool is_listed = i < listed->count && listed->at[i].id <= found.id;
@@ -134,7 +132,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
         k += next->id == found.id;
         dr_archive_objects_add(&out->expected, next);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_inventory_check(const struct dr_inventory *v,
@@ -158,19 +156,16 @@ enum dr_code dr_inventory_check(const struct dr_inventory *v,
 
 enum dr_code dr_custody_catch_up(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    struct dr_inventory v;
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     if (op->archive_until == 0 || op->is_archive_expired ||
         op->count[DR_S_CREATED] + op->count[DR_S_CANCELLED] == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_inventory_take(q, op, &v, err);
-    if (rc == DR_OK && v.is_queue_behind) {
-        rc = dr_queue_assume_begun(q, op->id, err);
-    } else if (dr_inventory_is_damage(&v.place.repository,
-                                      rc)) { /* steps that need the folder will say so */
-        dr_err_clear(err);
-        rc = DR_OK;
+    const enum dr_code rc = dr_inventory_take(q, op, &v, err);
+    if (dr_inventory_is_damage(&v.place.repository, rc)) {
+        dr_err_clear(err); /* steps that need the folder will say so */
+        return DR_OK;
     }
-    dr_inventory_fini(&v);
-    return rc;
+    DR_TRY(rc);
+    return v.is_queue_behind ? dr_queue_assume_begun(q, op->id, err) : DR_OK;
 }

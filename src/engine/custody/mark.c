@@ -52,11 +52,10 @@ static enum dr_code compare(struct visit *v, struct dr_err *err)
                              own.last_rollback > v->mark.last_rollback;
     const bool is_due = v->writing == ALWAYS || (v->writing == IF_OUTDATED && is_outdated) ||
                         dr_mark_shows_restore(&v->mark, &own);
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || !is_due ||
-        (rc = dr_queue_advance_mark(v->queue, v->name, &v->mark, err)) != DR_OK) {
-        return rc;
+    if (!is_due) {
+        return DR_OK;
     }
+    DR_TRY(dr_queue_advance_mark(v->queue, v->name, &v->mark, err));
     if (v->mark.generation == found) { /* so that a look at a backup does not alarm the original */
         return v->writing == ALWAYS ? compare(v, err) : DR_OK;
     }
@@ -94,11 +93,15 @@ static enum dr_code recognize_bucket(const struct visit *v, bool was_marked, str
     int64_t op_id = 0;
     const char *url = v->place.location;
     DR_TRY(dr_queue_newest_in_bucket(v->queue, url, &op_id, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (op_id == 0 && !was_marked) ||
-        (op_id != 0 && ((rc = dr_queue_op(v->queue, op_id, &op, err)) != DR_OK ||
-                        (rc = find_manifest(v->queue, &op, err)) != DR_NOT_FOUND))) {
-        return rc;
+    if (op_id == 0 && !was_marked) {
+        return DR_OK;
+    }
+    if (op_id != 0) {
+        DR_TRY(dr_queue_op(v->queue, op_id, &op, err));
+        const enum dr_code rc = find_manifest(v->queue, &op, err);
+        if (rc != DR_NOT_FOUND) {
+            return rc;
+        }
     }
     return dr_fail(err, DR_REFUSED,
                    "%s is not the bucket that this installation has used; check AWS_ENDPOINT_URL "
@@ -169,13 +172,11 @@ static enum dr_code visit_all(struct dr_queue *q, const char *needed_url, enum w
     char known[DR_ERR_BYTES] = "";
     const char *url = dr_queue_legal_watch(q)->archive_url;
     DR_TRY(visit_folder(q, writing, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (needed_url[0] != '\0' &&
-         (rc = visit_with_former(q, needed_url, true, writing, err)) != DR_OK) ||
-        (url == NULL && dr_queue_is_shared(q) &&
-         (rc = dr_queue_legal_bucket(q, known, err)) != DR_OK)) {
-        return rc;
+    if (needed_url[0] != '\0') {
+        DR_TRY(visit_with_former(q, needed_url, true, writing, err));
+    }
+    if (url == NULL && dr_queue_is_shared(q)) {
+        DR_TRY(dr_queue_legal_bucket(q, known, err));
     }
     url = url != NULL ? url : known;
     return url[0] == '\0' || strcmp(url, needed_url) == 0

@@ -156,31 +156,27 @@ static enum dr_code gather_facts(struct dr_queue *q, const struct dr_op *op, jso
     DR_AUTO(free) char *request = NULL;
     DR_AUTO(free) char *summary = NULL;
     DR_AUTO(json) json_t *key = NULL;
-    enum dr_code rc = dr_queue_undo_facts(q, op->id, &undo, err);
-    if (rc == DR_OK && dr_queue_is_shared(q)) { /* a failover may lose it */
-        rc = dr_queue_key_of(q, op->id, &key, err);
+    DR_TRY(dr_queue_undo_facts(q, op->id, &undo, err));
+    json_decref(undo.fit);
+    if (dr_queue_is_shared(q)) { /* a failover may lose it */
+        DR_TRY(dr_queue_key_of(q, op->id, &key, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_queue_texts(q, op->id, &request, &summary, NULL, err);
+    DR_TRY(dr_queue_texts(q, op->id, &request, &summary, NULL, err));
+    *out = describe_op(op, &undo.store);
+    add_texts(out, request, summary, key != NULL);
+    dr_json_put(out, "started_at", dr_json_time(op->started_at));
+    dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
+    if (*out == NULL || !hide_secrets(*out)) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK) {
-        *out = describe_op(op, &undo.store);
-        add_texts(out, request, summary, key != NULL);
-        dr_json_put(out, "started_at", dr_json_time(op->started_at));
-        dr_json_put(out, "items_conflict", json_integer((json_int_t)op->items_conflict));
-        rc = *out != NULL && hide_secrets(*out) ? DR_OK : dr_fail_text(err);
-    }
-    if (rc == DR_OK && key != NULL) {
+    if (key != NULL) {
         dr_json_put(out, "idempotency_key", json_incref(key));
     }
-    if (rc == DR_OK) {
-        rc = add_steps(q, op, out, err);
+    DR_TRY(add_steps(q, op, out, err));
+    if (op->origin.archive_url[0] != '\0') {
+        DR_TRY(add_certificate(q, op, out, err));
     }
-    if (rc == DR_OK && op->origin.archive_url[0] != '\0') {
-        rc = add_certificate(q, op, out, err);
-    }
-    json_decref(undo.fit);
-    return rc;
+    return DR_OK;
 }
 
 /* Only segments that have grown are looked at, so a loss is never recorded as the new truth. */
@@ -225,29 +221,27 @@ static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occa
                            struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     DR_TRY(dr_queue_op(q, op_id, &op, err));
     if (op.is_archive_expired) {
         return DR_OK;
     }
-    enum dr_code rc = dr_inventory_take(q, &op, &v, err);
+    DR_TRY(dr_inventory_take(q, &op, &v, err));
     const bool is_empty = v.found.count == 0 && v.manifest.facts == NULL;
     const bool is_wanted =
         occasion == BEFORE_ARCHIVING ||
         (occasion == TO_REPAIR ? v.manifest_error.code != DR_OK
                                : v.manifest_error.code != DR_CONFLICT && !is_empty);
-    if (rc == DR_OK && is_empty && occasion != BEFORE_ARCHIVING &&
-        op.origin.archive_url[0] != '\0') {
-        rc = dr_custody_check_mark_of(q, &op, err); /* this may be the wrong bucket */
+    if (is_empty && occasion != BEFORE_ARCHIVING && op.origin.archive_url[0] != '\0') {
+        DR_TRY(dr_custody_check_mark_of(q, &op, err)); /* this may be the wrong bucket */
     }
-    if (rc == DR_OK && is_wanted) {
-        rc = write_manifest(q, &op, &v, err);
+    if (is_wanted) {
+        DR_TRY(write_manifest(q, &op, &v, err));
     }
-    if (rc == DR_OK && (is_wanted || (occasion == WHEN_DUE && op.ended_at != 0))) {
-        rc = dr_queue_note_manifest(q, &op, err);
+    if (is_wanted || (occasion == WHEN_DUE && op.ended_at != 0)) {
+        DR_TRY(dr_queue_note_manifest(q, &op, err));
     }
-    dr_inventory_fini(&v);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code record_next(struct dr_queue *q, int64_t from, int64_t upto,

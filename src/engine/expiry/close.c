@@ -24,15 +24,14 @@ static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_vis
                                    struct dr_err *err)
 {
     struct dr_op op = {0};
-    int64_t id = 0;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_queue_next_of_family(q, op_id, id, &id, err)) == DR_OK &&
-           id != 0) {
-        rc = dr_queue_op(q, id, &op, err);
-        DR_TRY(rc);
+    for (int64_t id = 0;;) {
+        DR_TRY(dr_queue_next_of_family(q, op_id, id, &id, err));
+        if (id == 0) {
+            return DR_OK;
+        }
+        DR_TRY(dr_queue_op(q, id, &op, err));
         DR_TRY(visit(q, &op, arg, err));
     }
-    return rc;
 }
 
 static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, void *arg,
@@ -108,15 +107,12 @@ static enum dr_code destroy_family(struct dr_queue *q, const struct dr_erasure *
     DR_TRY(each_of_family(q, e->op_id, guard_expiry, NULL, err));
     if (!e->is_closing) {
         DR_TRY(erasure_trace_now(q, err)); /* needs the erasure's own archives */
-    }
-    enum dr_code rc = DR_OK;
-    if (!e->is_closing) {
-        rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
+        const enum dr_code rc = dr_queue_begin_closing(q, e->op_id, r->by, err);
         dr_custody_leave_mark(q);
+        DR_TRY(rc);
     }
-    DR_TRY(rc);
     dr_fault_mark("erasure.closing");
-    rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
+    enum dr_code rc = each_of_family(q, e->op_id, destroy_key, NULL, err);
     if (rc == DR_OK) {
         rc = each_of_family(q, e->op_id, remove_archive, r, err);
     }
@@ -130,19 +126,16 @@ enum dr_code dr_erasure_give_up(struct dr_queue *q, int64_t op_id, const char *b
     struct removal r = {.by = by};
     struct dr_erasure e;
     struct dr_op op;
-    enum dr_code rc = dr_queue_op(q, op_id, &op, err);
-    if (rc == DR_OK && op.status != DR_O_STOPPED && op.status != DR_O_ROLLED_BACK) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "the archives of erasure %" PRId64 " go when it becomes final; to end its "
-                     "undo period now, use drover subject finalize %" PRId64,
-                     op_id, op_id);
+    *bytes_out = 0;
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    if (op.status != DR_O_STOPPED && op.status != DR_O_ROLLED_BACK) {
+        return dr_fail(err, DR_REFUSED,
+                       "the archives of erasure %" PRId64 " go when it becomes final; to end its "
+                       "undo period now, use drover subject finalize %" PRId64,
+                       op_id, op_id);
     }
-    if (rc == DR_OK) {
-        rc = dr_queue_erasure(q, op_id, &e, err);
-    }
-    if (rc == DR_OK) {
-        rc = destroy_family(q, &e, &r, err);
-    }
+    DR_TRY(dr_queue_erasure(q, op_id, &e, err));
+    const enum dr_code rc = destroy_family(q, &e, &r, err);
     *bytes_out = r.bytes;
     return rc == DR_OK ? dr_queue_end_closing(q, op_id, err) : rc;
 }
@@ -182,44 +175,40 @@ static bool is_half_removed(struct dr_queue *q, int64_t op_id)
 static enum dr_code give_up_attempt(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     const struct succession *s = arg;
-    struct erasure_marks *other = NULL;
+    DR_AUTO(marks) struct erasure_marks *other = NULL;
     struct dr_err why = {0};
     uint64_t bytes = 0;
     if (e->id >= s->marks->stored.record.id || erasure_is_done(e) || e->is_closed) {
         return DR_OK;
     }
-    enum dr_code rc = erasure_marks_add(s->queue, e, false, &other, err);
-    if (rc == DR_OK && has_all_identities(s->marks, other) &&
-        erasure_marks_cover(s->marks, other) &&
+    DR_TRY(erasure_marks_add(s->queue, e, false, &other, err));
+    if (has_all_identities(s->marks, other) && erasure_marks_cover(s->marks, other) &&
         dr_erasure_give_up(s->queue, e->op_id, s->by, &bytes, &why) != DR_OK &&
         (why.code != DR_REFUSED || is_half_removed(s->queue, e->op_id))) {
-        rc = dr_fail(err, why.code, "%s", why.msg);
+        return dr_fail(err, why.code, "%s", why.msg);
     }
-    erasure_marks_destroy(other);
-    return rc;
+    return DR_OK;
+}
+
+static enum dr_code destroy_all(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
+                                struct dr_err *err)
+{
+    DR_AUTO(marks) struct erasure_marks *marks = NULL;
+    DR_TRY(dr_erasure_check_final(q, e, err));
+    DR_TRY(destroy_family(q, e, r, err));
+    if (erasure_is_done(e)) {
+        DR_TRY(erasure_marks_add(q, e, false, &marks, err));
+        struct succession s = {.queue = q, .by = r->by, .marks = marks};
+        DR_TRY(dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err));
+        DR_TRY(erasure_expire_emptied(q, marks, r->by, err));
+    }
+    return date_certificate(q, e->op_id, err);
 }
 
 static enum dr_code close_erasure(struct dr_queue *q, const struct dr_erasure *e, struct removal *r,
                                   struct dr_err *err)
 {
-    struct succession s = {.queue = q, .by = r->by};
-    enum dr_code rc = dr_erasure_check_final(q, e, err);
-    if (rc == DR_OK) {
-        rc = destroy_family(q, e, r, err);
-    }
-    if (rc == DR_OK && erasure_is_done(e)) {
-        rc = erasure_marks_add(q, e, false, &s.marks, err);
-    }
-    if (rc == DR_OK && erasure_is_done(e)) {
-        rc = dr_queue_each_erasure(q, INT64_MAX, give_up_attempt, &s, err);
-    }
-    if (rc == DR_OK && erasure_is_done(e)) {
-        rc = erasure_expire_emptied(q, s.marks, r->by, err);
-    }
-    erasure_marks_destroy(s.marks);
-    if (rc == DR_OK) {
-        rc = date_certificate(q, e->op_id, err);
-    }
+    const enum dr_code rc = destroy_all(q, e, r, err);
     (void)dr_queue_empty_log(q);
     return rc == DR_OK ? dr_queue_end_closing(q, e->op_id, err) : rc;
 }

@@ -74,12 +74,11 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
         (op->status != DR_O_DONE && op->status != DR_O_ROLLED_BACK)) {
         return DR_OK;
     }
-    enum dr_code rc = erasure_marks_aim_at(s->marks, s->queue, op, &is_candidate, err);
+    DR_TRY(erasure_marks_aim_at(s->marks, s->queue, op, &is_candidate, err));
     is_candidate = is_candidate && has_only_theirs(s, op);
     if (is_candidate) {
-        rc = dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err);
+        DR_TRY(dr_each_step(s->queue, op->id, DR_S_COUNT, check_step, &is_candidate, err));
     }
-    DR_TRY(rc);
     /* After a failure, such as a legal hold, it expires when its time has come. */
     if (is_candidate && dr_custody_expire(s->queue, op, s->by, &bytes, &ignored) == DR_OK) {
         DR_TRY(dr_queue_audit(s->queue, op->id, s->by, "its archive held only erased people", err));

@@ -60,11 +60,7 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
     DR_TRY(dr_legal_hold_guard_expiry(q, op, err));
     if (!op->is_archive_expired) {
         DR_TRY(dr_erasure_trace(q, err));
-    }
-    if (!op->is_archive_expired) {
         DR_TRY(dr_queue_archive_expire(q, op->id, by, err));
-    }
-    if (!op->is_archive_expired) {
         dr_custody_leave_mark(q);
     }
     dr_fault_mark("archive.expired");
@@ -82,27 +78,22 @@ static enum dr_code expire(struct dr_queue *q, const struct dr_op *op, const str
 enum dr_code dr_custody_expire(struct dr_queue *q, const struct dr_op *op, const char *by,
                                uint64_t *bytes_out, struct dr_err *err)
 {
-    struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     int64_t erasure = 0;
     *bytes_out = 0;
-    enum dr_code rc = dr_erasure_keeps(q, op, &erasure, err);
-    if (rc == DR_OK && erasure == op->id) {
+    DR_TRY(dr_erasure_keeps(q, op, &erasure, err));
+    if (erasure == op->id) {
         return dr_erasure_give_up(q, erasure, by, bytes_out, err);
     }
-    if (rc == DR_OK && erasure != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is part of erasure %" PRId64
-                     ", and their archives go together",
-                     op->id, erasure);
+    if (erasure != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is part of erasure %" PRId64
+                       ", and their archives go together",
+                       op->id, erasure);
     }
-    if (rc == DR_OK) {
-        rc = dr_inventory_take(q, op, &v, err);
-    }
-    if (rc == DR_OK) {
-        rc = expire(q, op, &v, by, bytes_out, err);
-    }
-    dr_inventory_fini(&v);
-    return rc == DR_OK && !dr_uid_is_private(op->uid) ? dr_erasure_redact(q, err) : rc;
+    DR_TRY(dr_inventory_take(q, op, &v, err));
+    DR_TRY(expire(q, op, &v, by, bytes_out, err));
+    return !dr_uid_is_private(op->uid) ? dr_erasure_redact(q, err) : DR_OK;
 }
 
 struct sweep {
@@ -144,20 +135,20 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
            op->status == DR_O_DONE;
 }
 
+static enum dr_code remove_key_and_folder(struct dr_queue *q, const struct dr_op *op,
+                                          struct dr_err *err)
+{
+    const struct dr_archive_location place = dr_custody_place(q, op);
+    DR_TRY(dr_custody_check_removal(q, op, err));
+    DR_TRY(dr_data_key_destroy(&place, err));
+    DR_TRY(dr_archive_remove(&place, NULL, err));
+    return custody_leave_bucket(q, op, err);
+}
+
 static enum dr_code remove_spent_key(struct sweep *s, const struct dr_op *op, struct dr_err *err)
 {
-    const struct dr_archive_location place = dr_custody_place(s->queue, op);
     struct dr_err failure = {0};
-    enum dr_code rc = dr_custody_check_removal(s->queue, op, &failure);
-    if (rc == DR_OK) {
-        rc = dr_data_key_destroy(&place, &failure);
-    }
-    if (rc == DR_OK) {
-        rc = dr_archive_remove(&place, NULL, &failure);
-    }
-    if (rc == DR_OK) {
-        rc = custody_leave_bucket(s->queue, op, &failure);
-    }
+    const enum dr_code rc = remove_key_and_folder(s->queue, op, &failure);
     s->is_bucket_away |= rc == DR_UNREACHABLE;
     return rc == DR_OK ? DR_OK : s->expiry->tell(s->expiry->arg, op, 0, &failure, err);
 }
@@ -166,7 +157,7 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
 {
     struct sweep *s = arg;
     const struct dr_expiry *x = s->expiry;
-    struct dr_inventory v = {0};
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     struct dr_err failure = {0};
     struct dr_op op;
     uint64_t bytes = 0;
@@ -190,7 +181,6 @@ static enum dr_code sweep_op(void *arg, const struct dr_op *listed, struct dr_er
         rc = expire(s->queue, &op, &v, x->by, &bytes, &failure);
         s->has_freed_children |= op.has_children;
     }
-    dr_inventory_fini(&v);
     s->is_bucket_away |= rc == DR_UNREACHABLE;
     if (rc == DR_OK && (is_kept || !is_news)) {
         return DR_OK;
@@ -209,18 +199,14 @@ enum dr_code dr_custody_expire_due(struct dr_queue *q, const struct dr_expiry *e
 {
     const struct dr_repository repository = dr_custody_repository(q);
     struct sweep s = {.queue = q, .expiry = expiry};
-    enum dr_code rc = dr_erasure_close_due(q, expiry, err);
-    if (rc == DR_OK) {
-        rc = dr_archive_list_folders(&repository, &s.folders, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_each_op(q, sweep_op, &s, err);
-    }
-    if (rc == DR_OK && s.has_freed_children) {
-        rc = dr_each_op(q, sweep_child, &s, err);
-    }
-    dr_free(s.folders.at);
+    DR_TRY(dr_erasure_close_due(q, expiry, err));
+    const enum dr_code rc = dr_archive_list_folders(&repository, &s.folders, err);
+    DR_AUTO(free) struct dr_archive_object *folders = s.folders.at;
     DR_TRY(rc);
+    DR_TRY(dr_each_op(q, sweep_op, &s, err));
+    if (s.has_freed_children) {
+        DR_TRY(dr_each_op(q, sweep_child, &s, err));
+    }
     if (expiry->is_dry_run) {
         return DR_OK;
     }

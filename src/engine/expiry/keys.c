@@ -108,28 +108,26 @@ static void remove_old_keys(struct dr_queue *q, json_t *ids, struct dr_err *fail
 enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expiry *expiry,
                                         struct dr_err *err)
 {
-    json_t *note = NULL, *newest = NULL;
+    DR_AUTO(json) json_t *note = NULL;
+    DR_AUTO(json) json_t *newest = NULL;
     struct dr_err failure = {0};
-    enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err);
+    DR_TRY(dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &note, err));
     const dr_wall_ms age_ms = dr_wall_now() - dr_json_get_integer(note, "at");
     if (note == NULL || (expiry->is_automatic && age_ms >= 0 && age_ms < RETRY_MS)) {
-        json_decref(note);
-        return rc;
+        return DR_OK;
     }
     json_t *ids = json_object_get(note, "operations");
     remove_old_keys(q, ids, &failure);
-    rc = dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &newest, err);
+    DR_TRY(dr_queue_load_document(q, DR_DOCUMENT_OLD_KEYS, &newest, err));
     if (json_equal(json_object_get(note, "at"), json_object_get(newest, "at"))) {
-        rc = save_old_keys(q, ids, err); /* nobody has resealed meanwhile */
+        DR_TRY(save_old_keys(q, ids, err)); /* nobody has resealed meanwhile */
+    }
+    if (failure.code == DR_OK) {
+        return DR_OK;
     }
     struct dr_op op;
-    if (rc == DR_OK && failure.code != DR_OK &&
-        (rc = dr_queue_op(q, json_integer_value(json_array_get(ids, 0)), &op, err)) == DR_OK) {
-        rc = expiry->tell(expiry->arg, &op, 0, &failure, err);
-    }
-    json_decref(note);
-    json_decref(newest);
-    return rc;
+    DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, 0)), &op, err));
+    return expiry->tell(expiry->arg, &op, 0, &failure, err);
 }
 
 /* ---- resealing ---- */
@@ -208,21 +206,15 @@ enum dr_code dr_custody_reseal(struct dr_queue *q, struct dr_resealing *r, struc
     DR_AUTO(json) json_t *ids = json_array();
     dr_custody_leave_mark(q);
     DR_TRY(dr_each_op(q, list_op, ids, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = save_old_keys(q, ids, err)) != DR_OK ||
-        (rc = dr_each_op(q, reseal_op, &v, err)) != DR_OK ||
-        (rc = note_outcome(q, r, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(save_old_keys(q, ids, err));
+    DR_TRY(dr_each_op(q, reseal_op, &v, err));
+    DR_TRY(note_outcome(q, r, err));
     (void)json_array_clear(ids);
-    if ((rc = dr_each_op(q, list_op, ids, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_each_op(q, list_op, ids, err));
     remove_old_keys(q, ids, &failure);
     if (r->failed == 0 && json_array_size(r->removed) > 0) {
         r->failed = json_array_size(ids);
         r->failure = failure;
     }
-    rc = save_old_keys(q, ids, err);
-    return rc;
+    return save_old_keys(q, ids, err);
 }

@@ -187,29 +187,26 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
 static enum dr_code export_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
 {
     struct listing *l = arg;
-    struct dr_erasure_draft d = {0};
-    const enum dr_code rc =
-        !erasure_is_done(e) ? DR_OK : dr_queue_erasure_hashes(l->queue, e->id, &d, err);
-    if (rc == DR_OK && erasure_is_done(e)) {
-        dr_json_push(&l->list,
-                     json_pack("{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people",
-                               (json_int_t)e->people, "received_ms", (json_int_t)e->received_at,
-                               "due_ms", (json_int_t)e->due_at, "done_ms", (json_int_t)e->done_at,
-                               "final_ms", (json_int_t)e->final_at, "key", d.key, "places",
-                               json_loads(d.places, 0, NULL), "hashes",
-                               json_loads(d.hashes, 0, NULL)));
+    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
+    if (!erasure_is_done(e)) {
+        return DR_OK;
     }
-    dr_erasure_draft_fini(&d);
-    return rc;
+    DR_TRY(dr_queue_erasure_hashes(l->queue, e->id, &d, err));
+    dr_json_push(&l->list,
+                 json_pack("{s:I, s:I, s:I, s:I, s:I, s:s, s:o, s:o}", "people",
+                           (json_int_t)e->people, "received_ms", (json_int_t)e->received_at,
+                           "due_ms", (json_int_t)e->due_at, "done_ms", (json_int_t)e->done_at,
+                           "final_ms", (json_int_t)e->final_at, "key", d.key, "places",
+                           json_loads(d.places, 0, NULL), "hashes", json_loads(d.hashes, 0, NULL)));
+    return DR_OK;
 }
 
 enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *err)
 {
+    *out = NULL;
+    DR_TRY(dr_erasure_trace(q, err));
     struct listing l = {.queue = q, .list = json_array()};
-    enum dr_code rc = dr_erasure_trace(q, err);
-    if (rc == DR_OK) {
-        rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
-    }
+    const enum dr_code rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
     *out =
         rc == DR_OK ? json_pack("{s:i, s:O}", "format", EXPORT_FORMAT, "erasures", l.list) : NULL;
     json_decref(l.list);
@@ -268,17 +265,15 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
     if (!is_valid) {
         return dr_fail(err, DR_INPUT, "this is not a file that drover subject backup has written");
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = json_array_size(list); rc == DR_OK && i-- > 0;) {
-        struct dr_erasure_draft d = {0};
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
         struct dr_erasure *e = &d.record;
         bool is_new = false;
         (void)read_entry(json_array_get(list, i), &d);
         e->final_at = e->final_at > now && now > e->done_at ? now : e->final_at;
-        rc = d.places == NULL || d.hashes == NULL ? dr_fail_text(err)
-                                                  : dr_queue_import_erasure(q, &d, &is_new, err);
-        *added_out += rc == DR_OK && is_new;
-        dr_erasure_draft_fini(&d);
+        DR_TRY(d.places == NULL || d.hashes == NULL ? dr_fail_text(err)
+                                                    : dr_queue_import_erasure(q, &d, &is_new, err));
+        *added_out += is_new;
     }
-    return rc == DR_OK ? dr_queue_note_found_erasures(q, *added_out, err) : rc;
+    return dr_queue_note_found_erasures(q, *added_out, err);
 }

@@ -122,15 +122,18 @@ enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
     DR_AUTO(json) json_t *urls = NULL;
     bool has_failed = false;
     DR_TRY(dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, restored_at, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || restored_at[0] == '\0' ||
-        (rc = dr_queue_policy_fact(q, fact, complete_after, err)) != DR_OK ||
-        strcmp(restored_at, complete_after) == 0 ||
-        (rc = dr_queue_policy_fact(q, DR_FACT_IS_COPY, is_copy, err)) != DR_OK ||
-        is_copy[0] == '1') { /* they may be the original's */
-        return rc;
+    if (restored_at[0] == '\0') {
+        return DR_OK;
     }
-    rc = dr_queue_marked_buckets(q, &urls, err);
+    DR_TRY(dr_queue_policy_fact(q, fact, complete_after, err));
+    if (strcmp(restored_at, complete_after) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_IS_COPY, is_copy, err));
+    if (is_copy[0] == '1') { /* they may be the original's */
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_marked_buckets(q, &urls, err));
     for (size_t i = 0; i < json_array_size(urls); i++) {
         const char *url = json_string_value(json_array_get(urls, i));
         struct dr_err why = {0};
@@ -138,7 +141,6 @@ enum dr_code dr_custody_each_lost(struct dr_queue *q, const json_t *unreachable,
                       dr_custody_check_bucket(q, url, &why) != DR_OK ||
                       each_unknown_folder(&(struct search){q, tell_loss, &l}, url, &why) != DR_OK;
     }
-    DR_TRY(rc);
     if (!has_failed && l.count == 0) {
         const enum dr_code ignored = dr_queue_set_policy_fact(q, fact, restored_at, NULL);
         (void)ignored; /* the next check searches again */

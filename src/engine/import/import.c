@@ -71,10 +71,10 @@ static enum dr_code copy_in(const struct import *x, struct candidate *c, struct 
     if (x->request->is_dry_run) {
         return survey_at(c, c->source, err);
     }
-    enum dr_code rc = dr_archive_copy(c->source, &x->repository, DR_CUSTODY_FREE_BYTES_MIN, err);
+    DR_TRY(dr_archive_copy(c->source, &x->repository, DR_CUSTODY_FREE_BYTES_MIN, err));
     const struct dr_archive_location copy =
         dr_archive_copy_place(c->source, &x->repository, c->copy_path);
-    return rc == DR_OK ? survey_at(c, &copy, err) : rc;
+    return survey_at(c, &copy, err);
 }
 
 static const char *full_path(const struct candidate *c, char path[PATH_MAX])
@@ -131,9 +131,8 @@ static enum dr_code bring_folder(const struct import *x, struct candidate *c, st
 {
     char what[DR_REASON_BYTES];
     char path[PATH_MAX];
-    enum dr_code rc = copy_in(x, c, err);
     c->result = IMPORTED;
-    DR_TRY(rc);
+    DR_TRY(copy_in(x, c, err));
     if (x->request->is_dry_run) {
         return DR_OK;
     }
@@ -158,8 +157,7 @@ static enum dr_code follow_bucket(const struct import *x, struct candidate *c,
     }
     dr_err_clear(err);
     c->result = IMPORTED;
-    rc = copy_in(x, c, err);
-    DR_TRY(rc);
+    DR_TRY(copy_in(x, c, err));
     if (x->request->is_dry_run) {
         return DR_OK;
     }
@@ -399,6 +397,18 @@ static json_t *result_json(const struct import *x, const struct candidate *c,
     return j;
 }
 
+static enum dr_code take_candidate(struct import *x, struct candidate *c, struct dr_err *err)
+{
+    DR_TRY(custody_past_init(&c->past, c->source, c->path, err));
+    if (x->queue != NULL) {
+        DR_TRY(meet_known(x, c, err));
+    }
+    if (c->result == WAITING) {
+        DR_TRY(take_new(x, c, err));
+    }
+    return c->result != WAITING ? share(x, c, err) : DR_OK;
+}
+
 /* Sets element `i` of the list, unless the archive waits for a new number. */
 static enum dr_code import_one(struct import *x, const struct dr_archive_location *source,
                                json_t *list, size_t i, struct dr_err *err)
@@ -406,16 +416,7 @@ static enum dr_code import_one(struct import *x, const struct dr_archive_locatio
     struct dr_err failure = {0};
     struct candidate c = {.source = source};
     (void)dr_archive_folder_path(source, c.path, sizeof c.path);
-    enum dr_code rc = custody_past_init(&c.past, source, c.path, &failure);
-    if (rc == DR_OK && x->queue != NULL) {
-        rc = meet_known(x, &c, &failure);
-    }
-    if (rc == DR_OK && c.result == WAITING) {
-        rc = take_new(x, &c, &failure);
-    }
-    if (rc == DR_OK && c.result != WAITING) {
-        rc = share(x, &c, &failure);
-    }
+    const enum dr_code rc = take_candidate(x, &c, &failure);
     c.result = rc == DR_OK ? c.result : FAILED;
     x->count[c.result]++;
     x->damaged += c.result == IMPORTED && c.past.is_damaged;
@@ -433,16 +434,14 @@ static enum dr_code import_all(struct import *x, const struct dr_bare_archives *
     for (size_t i = 0; i < sources->count; i++) {
         dr_json_push(&list, json_null());
     }
-    enum dr_code rc = list == NULL ? dr_fail_text(err) : DR_OK;
     for (int pass = 0; pass < 2; pass++) {
         x->may_renumber = pass > 0;
-        for (size_t i = 0; rc == DR_OK && i < sources->count; i++) {
+        for (size_t i = 0; i < sources->count; i++) {
             if (json_is_null(json_array_get(list, i))) {
-                rc = import_one(x, &sources->at[i], list, i, err);
+                DR_TRY(import_one(x, &sources->at[i], list, i, err));
             }
         }
     }
-    DR_TRY(rc);
     *out = json_pack("{s:b, s:I, s:I, s:I, s:I, s:O}", "dry_run", x->request->is_dry_run,
                      "imported", x->count[IMPORTED], "known", x->count[KNOWN], "failed",
                      x->count[FAILED], "damaged", x->damaged, "archives", list);
@@ -504,6 +503,20 @@ static enum dr_code find_given(const struct import *x, struct dr_bare_archives *
     return rc;
 }
 
+/* The caller releases x->own and *given. */
+static enum dr_code find_and_import(struct import *x, struct dr_bare_archives *given, json_t **out,
+                                    struct dr_err *err)
+{
+    if (x->queue != NULL) {
+        DR_TRY(find_own(x, err));
+    }
+    if (x->request->path == NULL) {
+        return import_all(x, &x->own, out, err);
+    }
+    DR_TRY(find_given(x, given, err));
+    return import_all(x, given, out, err);
+}
+
 enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *request, json_t **out,
                                struct dr_err *err)
 {
@@ -511,19 +524,11 @@ enum dr_code dr_custody_import(struct dr_queue *q, const struct dr_import *reque
     struct dr_bare_archives given = {0};
     int lock_fd = -1;
     *out = NULL;
-    enum dr_code rc = request->is_dry_run ? DR_OK : take_lock(q, &lock_fd, err);
-    if (rc == DR_OK && !request->is_dry_run) { /* before it gives out numbers */
-        dr_custody_compare_mark(q, true);
+    if (!request->is_dry_run) {
+        DR_TRY(take_lock(q, &lock_fd, err));
+        dr_custody_compare_mark(q, true); /* before it gives out numbers */
     }
-    if (rc == DR_OK && q != NULL) {
-        rc = find_own(&x, err);
-    }
-    if (rc == DR_OK && request->path != NULL) {
-        rc = find_given(&x, &given, err);
-    }
-    if (rc == DR_OK) {
-        rc = import_all(&x, request->path != NULL ? &given : &x.own, out, err);
-    }
+    const enum dr_code rc = find_and_import(&x, &given, out, err);
     if (lock_fd >= 0) {
         enum dr_code dropped = dr_archive_copy_drop(&x.repository, NULL);
         (void)dropped; /* the next import tries again */

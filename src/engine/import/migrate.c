@@ -142,23 +142,18 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
                                struct dr_err *err)
 {
     const struct dr_migration *m = s->migration;
-    enum dr_code rc = m->is_dry_run                 ? DR_OK
-                      : dr_queue_is_closed(m->from) ? dr_queue_lock_folder(m->from, err)
-                                                    : dr_queue_own(m->from, err);
-    if (rc == DR_OK && m->to != NULL) { /* refuses before anything is uploaded */
-        rc = dr_queue_migrate(m->from, m->to, moved, err);
+    DR_TRY(m->is_dry_run                 ? DR_OK
+           : dr_queue_is_closed(m->from) ? dr_queue_lock_folder(m->from, err)
+                                         : dr_queue_own(m->from, err));
+    if (m->to != NULL) { /* refuses before anything is uploaded */
+        DR_TRY(dr_queue_migrate(m->from, m->to, moved, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_remote_check(m->archive_url, err);
+    DR_TRY(dr_remote_check(m->archive_url, err));
+    if (!m->is_dry_run) {
+        DR_TRY(upload_archives(s, err));
     }
-    if (rc == DR_OK && !m->is_dry_run) {
-        rc = upload_archives(s, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_each_op(m->from, take_stock, s, err);
-    }
+    DR_TRY(dr_each_op(m->from, take_stock, s, err));
     moved->is_dry_run = false;
-    DR_TRY(rc);
     if (m->is_dry_run) {
         return DR_OK;
     }
@@ -168,12 +163,13 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
 
 enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)
 {
-    struct stock s = {.migration = m, .replacements = json_object(), .needs_login = json_object()};
+    DR_AUTO(json) json_t *replacements = json_object();
+    DR_AUTO(json) json_t *needs_login = json_object();
+    struct stock s = {.migration = m, .replacements = replacements, .needs_login = needs_login};
     struct dr_queue_migration moved = {
         .by = m->by, .replacements = s.replacements, .is_dry_run = true};
-    enum dr_code rc = run_stages(&s, &moved, err);
-    *out = rc == DR_OK ? result_json(&s, &moved) : NULL;
-    json_decref(s.replacements);
-    json_decref(s.needs_login);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    *out = NULL;
+    DR_TRY(run_stages(&s, &moved, err));
+    *out = result_json(&s, &moved);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -255,14 +255,11 @@ enum dr_code custody_past_init(struct custody_past *p, const struct dr_archive_l
         .installation = p->place.installation,
         .written_op_id = place->written_op_id,
         .created_at = read_time(facts, "created_at")};
-    enum dr_code rc =
-        p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err);
-    if (rc == DR_OK) {
-        take_times(p, dr_wall_now());
-        take_status(p);
-    }
+    DR_TRY(p->op.created_at == 0 ? custody_past_refuse(p, "created_at", err) : take_job(p, err));
+    take_times(p, dr_wall_now());
+    take_status(p);
     if (p->op.status == DR_O_ROLLED_BACK) {
         p->op.items_conflict = custody_count(facts, "items_conflict");
     }
-    return rc;
+    return DR_OK;
 }

@@ -283,8 +283,6 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
     DR_TRY(rc);
     if (listed == NULL) { /* the manifest's commands are sealed already */
         DR_TRY(dr_secrecy_seal_step(&v->key, p->arena, &s->plan, err));
-    }
-    if (listed == NULL) {
         add_step(p, s);
     }
     return DR_OK;
@@ -337,32 +335,18 @@ static void settle_counts(const struct survey *v)
     }
 }
 
-enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
+static enum dr_code take_steps(struct survey *v, struct dr_err *err)
 {
-    struct survey v = {.past = p,
-                       .inventory.place = p->place,
-                       .has_ranges = json_is_array(json_object_get(p->manifest.facts, "ranges"))};
-    enum dr_code rc = dr_data_key_load(&p->place, &v.key, err);
-    if (rc == DR_OK) {
-        rc = take_listed(p, "commands", err);
-    }
-    if (rc == DR_OK) {
-        rc = take_listed(p, "ranges", err);
-    }
-    if (rc == DR_OK) {
-        rc = sort_steps(p, err);
-    }
-    v.listed_count = p->op.step_count;
-    if (rc == DR_OK) {
-        rc = dr_archive_list_segments(&p->place, &v.inventory.found, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_segments(&v, err);
-    }
-    if (rc == DR_OK) {
-        rc = sort_steps(p, err);
-    }
-    if (rc == DR_OK && p->op.step_count == 0) { /* nothing was deleted, and no step is listed */
+    struct custody_past *p = v->past;
+    DR_TRY(dr_data_key_load(&p->place, &v->key, err));
+    DR_TRY(take_listed(p, "commands", err));
+    DR_TRY(take_listed(p, "ranges", err));
+    DR_TRY(sort_steps(p, err));
+    v->listed_count = p->op.step_count;
+    DR_TRY(dr_archive_list_segments(&p->place, &v->inventory.found, err));
+    DR_TRY(take_segments(v, err));
+    DR_TRY(sort_steps(p, err));
+    if (p->op.step_count == 0) { /* nothing was deleted, and no step is listed */
         const struct dr_past_step none = {.plan = {.number = 1,
                                                    .kind = DR_STEP_COMMAND,
                                                    .node = "main",
@@ -371,9 +355,16 @@ enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
                                                    .title = "nothing was archived"}};
         add_step(p, &none);
     }
-    if (rc == DR_OK) {
-        settle_counts(&v);
-    }
+    settle_counts(v);
+    return DR_OK;
+}
+
+enum dr_code custody_past_survey(struct custody_past *p, struct dr_err *err)
+{
+    struct survey v = {.past = p,
+                       .inventory.place = p->place,
+                       .has_ranges = json_is_array(json_object_get(p->manifest.facts, "ranges"))};
+    const enum dr_code rc = take_steps(&v, err);
     p->op.step = p->step;
     dr_inventory_fini(&v.inventory);
     dr_cipher_key_wipe(&v.key);

@@ -206,29 +206,32 @@ static enum dr_code confirm_store(const struct call *c, const json_t *job,
     return dr_address_compare(&plan, &p->identity, err);
 }
 
+static enum dr_code plan_child(const struct call *c, const json_t *job, enum purpose purpose,
+                               struct dr_prepared *p, json_t **summary_out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *tuning = NULL;
+    DR_TRY(read_tuning(c, &tuning, err));
+    DR_TRY(prepare(c->context, job, tuning, purpose, p, err));
+    DR_TRY(confirm_store(c, job, p, err));
+    if (dr_job_is_nothing_due(p)) {
+        return summary_out == NULL ? DR_OK : dr_plan_to_json(p->plan, false, summary_out, err);
+    }
+    if (c->lease->mark.pass >= DR_CHILD_ROUNDS_MAX) {
+        c->lease->mark.pass = 0;
+        return dr_fail(
+            err, DR_CONFLICT,
+            "new items were found in each of %d rounds; stop what writes them, then retry",
+            DR_CHILD_ROUNDS_MAX);
+    }
+    return store_child(c, p, err);
+}
+
 /* DR_OK if nothing is due. mark.pass counts the children since the step last failed. */
 static enum dr_code start_child(const struct call *c, const json_t *job, enum purpose purpose,
                                 json_t **summary_out, struct dr_err *err)
 {
     struct dr_prepared p = {0};
-    DR_AUTO(json) json_t *tuning = NULL;
-    enum dr_code rc = read_tuning(c, &tuning, err);
-    if (rc == DR_OK) {
-        rc = prepare(c->context, job, tuning, purpose, &p, err);
-    }
-    if (rc == DR_OK) {
-        rc = confirm_store(c, job, &p, err);
-    }
-    if (rc == DR_OK && dr_job_is_nothing_due(&p)) {
-        rc = summary_out == NULL ? DR_OK : dr_plan_to_json(p.plan, false, summary_out, err);
-    } else if (rc == DR_OK && c->lease->mark.pass >= DR_CHILD_ROUNDS_MAX) {
-        c->lease->mark.pass = 0;
-        rc = dr_fail(err, DR_CONFLICT,
-                     "new items were found in each of %d rounds; stop what writes them, then retry",
-                     DR_CHILD_ROUNDS_MAX);
-    } else if (rc == DR_OK) {
-        rc = store_child(c, &p, err);
-    }
+    const enum dr_code rc = plan_child(c, job, purpose, &p, summary_out, err);
     dr_prepared_fini(&p);
     return rc;
 }
@@ -290,12 +293,13 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
     c->queue = env->queue;
     c->lease = lease;
     lease->is_for_child = true;
-    enum dr_code rc = add_up(c, err);
-    if (rc == DR_OK && c->busy.id != 0) {
-        rc = wait_for(c, &c->busy, err);
-    } else if (rc == DR_OK) {
-        rc = lease->is_undo ? run_back(c, err) : run_forward(c, summary_out, err);
+    report->is_done = false;
+    DR_TRY(add_up(c, err));
+    if (c->busy.id != 0) {
+        DR_TRY(wait_for(c, &c->busy, err));
+    } else {
+        DR_TRY(lease->is_undo ? run_back(c, err) : run_forward(c, summary_out, err));
     }
-    report->is_done = rc == DR_OK;
-    return rc;
+    report->is_done = true;
+    return DR_OK;
 }

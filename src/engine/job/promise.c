@@ -71,17 +71,13 @@ static enum dr_code needs_archive(const struct dr_plan *p, bool *is_out, struct 
     *is_out = (!dr_plan_is_irreversible(p) && p->request->archive_days > 0) ||
               p->request->erasure != NULL;
     bool has_step = !*is_out && p->request->kind->runner != NULL;
-    if (has_step) {
-        dr_plan_begin(p, &steps);
-    }
+    dr_plan_begin(p, &steps);
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && has_step && !*is_out) {
         rc = dr_plan_next(steps, &step, &has_step, err);
         *is_out = rc == DR_OK && has_step && step.kind == DR_STEP_ERASE;
     }
-    if (steps != NULL) {
-        dr_plan_end(steps);
-    }
+    dr_plan_end(steps);
     return rc;
 }
 

@@ -88,11 +88,9 @@ enum dr_code dr_sample_add_batch(struct dr_sample *s, const struct dr_batch *bat
         item[i] = (struct dr_archive_item){from->key,       from->value,        from->key_len,
                                            from->value_len, DR_ARCHIVE_DELETED, DR_ARCHIVE_UNKNOWN};
     }
-    enum dr_code rc = dr_rows_open_items(batch->schema, item, batch->count, &rows, err);
-    if (rc == DR_OK) {
-        rc = s->visit != NULL ? s->visit(s->arg, batch, rows, err)
-                              : dr_sample_add_rows(s, rows, err);
-    }
+    DR_TRY(dr_rows_open_items(batch->schema, item, batch->count, &rows, err));
+    const enum dr_code rc =
+        s->visit != NULL ? s->visit(s->arg, batch, rows, err) : dr_sample_add_rows(s, rows, err);
     dr_rows_close(rows);
     return rc;
 }
@@ -225,15 +223,11 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
 
 static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, struct dr_err *err)
 {
-    struct walk w = {
-        .sample = s, .prepared = p, .arena = dr_arena_create(BLOCK_BYTES), .walked = json_object()};
-    enum dr_code rc = add_steps(&w, err);
-    if (rc == DR_OK && !s->is_timed_out) {
-        rc = add_whole_tables(&w, err);
-    }
-    dr_arena_destroy(w.arena);
-    json_decref(w.walked);
-    return rc;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(json) json_t *walked = json_object();
+    struct walk w = {.sample = s, .prepared = p, .arena = arena, .walked = walked};
+    DR_TRY(add_steps(&w, err));
+    return s->is_timed_out ? DR_OK : add_whole_tables(&w, err);
 }
 
 enum dr_code dr_sample_each(const struct dr_prepared *p, bool with_values, dr_sample_visit *visit,

@@ -73,18 +73,14 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     size_t bytes = (size_t)dr_json_get_integer(s->sizes, name);
     DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_try_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err);
-    DR_AUTO(json) json_t *copy = rc == DR_OK ? json_loadb(text, bytes, 0, NULL) : NULL;
-    if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) == 0) {
-        rc =
-            dr_queue_restore_legal_hold(q, &row, r->ops->locate(r, path, shown, sizeof shown), err);
-    } else {
-        DR_TRY(rc);
+    DR_TRY(text == NULL ? dr_fail_nomem(err)
+                        : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err));
+    DR_AUTO(json) json_t *copy = json_loadb(text, bytes, 0, NULL);
+    if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) != 0) {
         return dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
                        r->ops->locate(r, path, shown, sizeof shown));
     }
-    return rc;
+    return dr_queue_restore_legal_hold(q, &row, r->ops->locate(r, path, shown, sizeof shown), err);
 }
 
 /* Another installation's release is not one for this state; it only cancels its own copy. */
@@ -111,16 +107,15 @@ static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_er
     json_t *size;
     s->sizes = json_object();
     s->rows = json_object();
-    enum dr_code rc = s->repository.ops->list(&s->repository, FOLDER, take_entry, s, err);
+    const enum dr_code rc = s->repository.ops->list(&s->repository, FOLDER, take_entry, s, err);
     s->is_listed = rc == DR_OK;
-    if (rc != DR_OK || (rc = dr_queue_legal_holds(q, true, take_row, &s->rows, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_queue_legal_holds(q, true, take_row, &s->rows, err));
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
         json_object_foreach(s->sizes, name, size)
         {
-            if (is_lost(q, s, name, endings[i]) && (rc = put_back(q, s, name, err)) != DR_OK) {
-                return rc;
+            if (is_lost(q, s, name, endings[i])) {
+                DR_TRY(put_back(q, s, name, err));
             }
         }
     }
@@ -195,15 +190,15 @@ static enum dr_code compare_bucket(struct dr_queue *q, const struct dr_legal_mar
         return DR_OK;
     }
     DR_TRY(dr_queue_legal_bucket(q, known, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (url = url != NULL ? url : known)[0] == '\0' ||
-        (rc = dr_queue_policy_marks(q, &state, err)) != DR_OK ||
-        (rc = dr_queue_policy_fact(q, "legal_compared", before, err)) != DR_OK) {
-        return rc;
+    url = url != NULL ? url : known;
+    if (url[0] == '\0') {
+        return DR_OK;
     }
+    DR_TRY(dr_queue_policy_marks(q, &state, err));
+    DR_TRY(dr_queue_policy_fact(q, "legal_compared", before, err));
     (void)snprintf(now, sizeof now, "%s %" PRId64, state.copy, marks->history);
     struct shelf s = {bucket_repository(url), dr_queue_installation(q), .confirmed = confirmed};
-    rc = use_shelf(q, &s, true, err);
+    const enum dr_code rc = use_shelf(q, &s, true, err);
     if (!s.is_listed && marks->version == 0 && (known[0] == '\0' || strcmp(before, now) == 0)) {
         dr_err_clear(err);
         return DR_OK;
@@ -287,9 +282,6 @@ enum dr_code dr_legal_hold_guard_expiry(struct dr_queue *q, const struct dr_op *
             from->installation[0] != '\0' ? from->installation : dr_queue_installation(q);
         DR_TRY(dr_legal_hold_adopt(q, from->archive_url, writer, err));
     }
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_legal_hold_guard_archive(q, op, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_legal_hold_guard_archive(q, op, err));
     return dr_custody_check_removal(q, op, err);
 }

@@ -70,14 +70,14 @@ static bool shares_redis_port(const char *a, const char *b)
 {
     struct dr_url_part x = dr_url_split(a, true).hosts;
     const struct dr_url_part others = dr_url_split(b, true).hosts;
-    bool is_so = x.at == NULL || others.at == NULL;
-    while (!is_so && x.at != NULL) {
+    bool is_shared = x.at == NULL || others.at == NULL;
+    while (!is_shared && x.at != NULL) {
         const uint32_t port = next_redis_port(&x);
-        for (struct dr_url_part y = others; !is_so && y.at != NULL;) {
-            is_so = next_redis_port(&y) == port;
+        for (struct dr_url_part y = others; !is_shared && y.at != NULL;) {
+            is_shared = next_redis_port(&y) == port;
         }
     }
-    return is_so;
+    return is_shared;
 }
 
 static bool have_both(const char *a, const char *b, const char *prefix)
@@ -218,6 +218,15 @@ enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, cons
     return DR_OK;
 }
 
+/* The caller closes *store_out. */
+static enum dr_code guard_table(struct dr_queue *q, const char *url, const char *schema,
+                                const char *table, struct dr_store **store_out, struct dr_err *err)
+{
+    DR_TRY(dr_store_open(url, store_out, err));
+    DR_TRY(dr_legal_hold_apply(q, url, *store_out, err));
+    return dr_store_guard_legal_table(*store_out, schema, table, err);
+}
+
 enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, const char *schema,
                                            const char *table, struct dr_err *err)
 {
@@ -228,19 +237,11 @@ enum dr_code dr_legal_hold_guard_sql_table(struct dr_queue *q, const char *url, 
     if (version == 0) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    if (schema == NULL && (rc = dr_sqldb_open(url, &db, err)) == DR_OK) {
+    if (schema == NULL) {
+        DR_TRY(dr_sqldb_open(url, &db, err));
         schema = dr_sqldb_info(db)->schema;
     }
-    if (rc == DR_OK) {
-        rc = dr_store_open(url, &store, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_legal_hold_apply(q, url, store, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_store_guard_legal_table(store, schema, table, err);
-    }
+    const enum dr_code rc = guard_table(q, url, schema, table, &store, err);
     dr_store_close(store);
     dr_sqldb_close(db);
     return rc;

@@ -117,35 +117,35 @@ static bool is_named(const char *shown, const char *table)
 
 static bool is_among(const char *shown, const json_t *tables)
 {
-    bool is_so = false;
-    for (size_t i = 0; !is_so && i < json_array_size(tables); i++) {
-        is_so = is_named(shown, json_string_value(json_array_get(tables, i)));
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < json_array_size(tables); i++) {
+        is_found = is_named(shown, json_string_value(json_array_get(tables, i)));
     }
-    return is_so;
+    return is_found;
 }
 
 /* Whether one of the entries may name the hold's table under `key`. */
 static bool has_table(const json_t *entries, const char *key, const json_t *hold)
 {
-    bool is_so = false;
-    for (size_t i = 0; !is_so && i < json_array_size(entries); i++) {
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < json_array_size(entries); i++) {
         const char *shown = dr_json_get_text(json_array_get(entries, i), key);
-        is_so = shown == NULL || is_named(shown, dr_json_get_text(hold, "table")) ||
-                is_among(shown, json_object_get(hold, "kin")) ||
-                is_among(shown, json_object_get(hold, "archive_names"));
+        is_found = shown == NULL || is_named(shown, dr_json_get_text(hold, "table")) ||
+                   is_among(shown, json_object_get(hold, "kin")) ||
+                   is_among(shown, json_object_get(hold, "archive_names"));
     }
-    return is_so;
+    return is_found;
 }
 
 static bool has_database(const json_t *parts, const char *database)
 {
-    bool is_so = database == NULL || json_array_size(parts) == 0;
-    for (size_t i = 0; !is_so && i < json_array_size(parts); i++) {
+    bool is_found = database == NULL || json_array_size(parts) == 0;
+    for (size_t i = 0; !is_found && i < json_array_size(parts); i++) {
         const char *shown = dr_json_get_text(json_array_get(parts, i), "collection");
-        is_so = shown == NULL || (strncasecmp(shown, database, strlen(database)) == 0 &&
-                                  shown[strlen(database)] == '.');
+        is_found = shown == NULL || (strncasecmp(shown, database, strlen(database)) == 0 &&
+                                     shown[strlen(database)] == '.');
     }
-    return is_so;
+    return is_found;
 }
 
 /* A summary that cannot be read, or names no table, proves nothing. */
@@ -219,25 +219,25 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
     if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_legal_hold_version(q, &version, err);
-    if (rc == DR_OK && version > 0) {
-        rc = dr_queue_undo_facts(q, op->id, &facts, err);
+    DR_TRY(dr_legal_hold_version(q, &version, err));
+    if (version <= 0) {
+        return DR_OK;
     }
-    if (rc == DR_OK && version > 0) {
-        rc = legal_holds_on(q, op->store_url, facts.store.database, &holds, err);
-    }
+    DR_TRY(dr_queue_undo_facts(q, op->id, &facts, err));
+    json_decref(facts.fit);
+    DR_TRY(legal_holds_on(q, op->store_url, facts.store.database, &holds, err));
     if (json_array_size(holds) > 0 && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
         summary = NULL;
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds); i++) {
+    for (size_t i = 0; i < json_array_size(holds); i++) {
         const json_t *hold = json_array_get(holds, i);
         if (may_contain(summary, hold)) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "the archive of operation %lld may contain items under legal hold %s, and "
-                         "stays until that is released",
-                         (long long)op->id, dr_json_get_text(hold, "name"));
+            return dr_fail(
+                err, DR_REFUSED,
+                "the archive of operation %lld may contain items under legal hold %s, and "
+                "stays until that is released",
+                (long long)op->id, dr_json_get_text(hold, "name"));
         }
     }
-    json_decref(facts.fit);
-    return rc;
+    return DR_OK;
 }

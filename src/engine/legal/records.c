@@ -117,13 +117,13 @@ static enum dr_code find_record(struct dr_queue *q, const char *name, json_t **o
                                 struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = NULL;
-    enum dr_code rc = dr_legal_hold_list(q, true, &list, err);
     *out = NULL;
+    DR_TRY(dr_legal_hold_list(q, true, &list, err));
     for (size_t i = json_array_size(list); *out == NULL && i-- > 0;) {
         json_t *record = json_array_get(list, i);
         *out = strcmp(dr_json_get_text(record, "name"), name) == 0 ? json_incref(record) : NULL;
     }
-    return rc == DR_OK && *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : rc;
+    return *out == NULL ? dr_fail(err, DR_NOT_FOUND, "no legal hold %s", name) : DR_OK;
 }
 
 static enum dr_code check_reason(const char *reason, struct dr_err *err)
@@ -144,9 +144,10 @@ enum dr_code dr_legal_hold_release(struct dr_queue *q, const char *name, const c
     DR_AUTO(free)
     char *line = dr_asprintf("released legal hold %s%s%s", name, reason != NULL ? ": " : "",
                              row.release_reason);
-    enum dr_code rc = reason != NULL ? check_reason(reason, err) : DR_OK;
     *out = NULL;
-    DR_TRY(rc);
+    if (reason != NULL) {
+        DR_TRY(check_reason(reason, err));
+    }
     try_compare(q);
     DR_TRY(dr_queue_release_legal_hold(q, &row, line, err));
     return find_record(q, name, out, err);
@@ -249,24 +250,26 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
     return read_selection(&jr, a->selection, err);
 }
 
+static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, struct addition *a,
+                                  struct dr_err *err)
+{
+    DR_AUTO(json) json_t *archived = json_array();
+    if (json_object_get(a->selection, "table") != NULL) {
+        DR_TRY(legal_list_archived(q, a->url, archived, err));
+    }
+    if (json_array_size(archived) > 0) {
+        DR_TRY(dr_json_set(a->selection, "archived", json_incref(archived), err));
+    }
+    DR_TRY(dr_store_examine_legal(store, a->selection, &a->count, err));
+    (void)json_object_del(a->selection, "archived");
+    return dr_store_identify(store, NULL, &a->identity, err);
+}
+
 static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_err *err)
 {
     struct dr_store *store = NULL;
-    DR_AUTO(json) json_t *archived = json_array();
-    enum dr_code rc = dr_store_open(a->url, &store, err);
-    if (rc == DR_OK && json_object_get(a->selection, "table") != NULL) {
-        rc = legal_list_archived(q, a->url, archived, err);
-    }
-    if (rc == DR_OK) {
-        rc = json_array_size(archived) > 0 &&
-                     json_object_set(a->selection, "archived", archived) != 0
-                 ? dr_fail_text(err)
-                 : dr_store_examine_legal(store, a->selection, &a->count, err);
-    }
-    (void)json_object_del(a->selection, "archived");
-    if (rc == DR_OK) {
-        rc = dr_store_identify(store, NULL, &a->identity, err);
-    }
+    DR_TRY(dr_store_open(a->url, &store, err));
+    const enum dr_code rc = examine_store(q, store, a, err);
     dr_store_close(store);
     a->row.store_url = dr_url_redact(a->url, a->shown_url, sizeof a->shown_url);
     a->row.identity = a->identity.database;
@@ -359,37 +362,33 @@ static json_t *warnings_of(const struct addition *a)
     return list;
 }
 
+static void dr_auto_addition(struct addition *a)
+{
+    json_decref(a->request);
+    json_decref(a->selection);
+    json_decref(a->count.warnings);
+}
+
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                json_t **out, struct dr_err *err)
 {
+    DR_AUTO(addition)
     struct addition a = {.request = json_copy((json_t *)request),
                          .selection = json_object(),
                          .count.warnings = json_array(),
                          .row.added_by = by};
-    enum dr_code rc = a.request == NULL ? dr_fail_text(err) : read_request(&a, err);
     *out = NULL;
-    if (rc == DR_OK) {
-        rc = examine(q, &a, err);
-    }
-    if (rc == DR_OK) {
-        try_compare(q);
-        rc = keep(q, &a, err);
-    }
-    if (rc == DR_OK) {
-        rc = await_batches(q, &a, err);
-    }
-    if (rc == DR_OK && (rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err)) != DR_OK) {
+    DR_TRY(a.request == NULL ? dr_fail_text(err) : read_request(&a, err));
+    DR_TRY(examine(q, &a, err));
+    try_compare(q);
+    DR_TRY(keep(q, &a, err));
+    DR_TRY(await_batches(q, &a, err));
+    const enum dr_code rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err);
+    if (rc != DR_OK) {
         dr_wrap(err, "legal hold %s is stored, but has no copy yet; add it again", a.row.name);
+        return rc;
     }
-    if (rc == DR_OK) {
-        rc = find_record(q, a.row.name, out, err);
-    }
-    if (rc == DR_OK) {
-        dr_json_put(out, "warnings", warnings_of(&a));
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
-    json_decref(a.request);
-    json_decref(a.selection);
-    json_decref(a.count.warnings);
-    return rc;
+    DR_TRY(find_record(q, a.row.name, out, err));
+    dr_json_put(out, "warnings", warnings_of(&a));
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

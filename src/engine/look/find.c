@@ -200,45 +200,46 @@ static enum dr_code check_searched(const struct search *s, struct dr_err *err)
                    s->look->table);
 }
 
-static enum dr_code end_search(struct search *s, enum dr_code rc, json_t **out, struct dr_err *err)
+static void dr_auto_search(struct search *s)
 {
-    *out = NULL;
-    if (rc == DR_OK) {
-        rc = check_searched(s, err);
-    }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
-                         "searched", (json_int_t)s->searched, "without_archive",
-                         (json_int_t)s->without_archive, "gaps", s->gaps);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
     json_decref(s->filter);
     json_decref(s->found);
     json_decref(s->gaps);
-    return rc;
+}
+
+static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *err)
+{
+    DR_TRY(check_searched(s, err));
+    *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
+                     "searched", (json_int_t)s->searched, "without_archive",
+                     (json_int_t)s->without_archive, "gaps", s->gaps);
+    if (*out == NULL) {
+        return dr_fail_text(err);
+    }
+    return DR_OK;
 }
 
 enum dr_code dr_look_find(struct dr_queue *q, const struct dr_look *look, json_t **out,
                           struct dr_err *err)
 {
-    struct search s;
-    enum dr_code rc = begin_search(look, &s, err);
+    DR_AUTO(search) struct search s = {0};
+    *out = NULL;
+    DR_TRY(begin_search(look, &s, err));
     s.queue = q;
-    if (rc == DR_OK) {
-        rc = dr_each_op(q, search_op, &s, err);
-    }
-    return end_search(&s, rc, out, err);
+    DR_TRY(dr_each_op(q, search_op, &s, err));
+    return end_search(&s, out, err);
 }
 
 enum dr_code dr_look_find_bare(struct dr_queue *q, const struct dr_bare_archives *list,
                                const struct dr_look *look, json_t **out, struct dr_err *err)
 {
-    struct search s;
-    enum dr_code rc = begin_search(look, &s, err);
-    for (size_t i = list->count; rc == DR_OK && !s.has_more && i-- > 0;) {
+    DR_AUTO(search) struct search s = {0};
+    *out = NULL;
+    DR_TRY(begin_search(look, &s, err));
+    for (size_t i = list->count; !s.has_more && i-- > 0;) {
         struct visit v = {.about = dr_look_about_bare(&list->at[i])};
-        rc = dr_look_open_bare(q, &list->at[i], &v.rows, err);
-        rc = search_archive(&s, &v, &list->at[i].repository, rc, err);
+        const enum dr_code rc = dr_look_open_bare(q, &list->at[i], &v.rows, err);
+        DR_TRY(search_archive(&s, &v, &list->at[i].repository, rc, err));
     }
-    return end_search(&s, rc, out, err);
+    return end_search(&s, out, err);
 }

@@ -146,20 +146,16 @@ json_t *dr_look_table_json(const struct dr_archived_table *table, uint64_t rows)
 
 enum dr_code dr_look_tables(struct dr_rows *rows, json_t **out, struct dr_err *err)
 {
-    json_t *list = json_array();
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+    DR_AUTO(json) json_t *list = json_array();
+    *out = NULL;
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         uint64_t count = 0;
-        rc = dr_rows_count(rows, table, &count, err);
+        DR_TRY(dr_rows_count(rows, table, &count, err));
         dr_json_push(&list, dr_look_table_json(table, count));
     }
-    if (rc != DR_OK) {
-        json_decref(list);
-        list = NULL;
-    }
-    *out = list;
-    return rc == DR_OK && list == NULL ? dr_fail_text(err) : rc;
+    *out = json_incref(list);
+    return list == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- rows ------------------------------------------------------------------------------------- */
@@ -250,46 +246,29 @@ static enum dr_code read_page(struct dr_rows *rows, const struct dr_look *look, 
     struct dr_archived_position last = {0};
     const struct dr_archived_row *row = NULL;
     size_t bytes = 0;
-    enum dr_code rc = dr_rows_next(rows, &row, err);
-    for (uint64_t n = 0; rc == DR_OK && row != NULL && n < limit && bytes < DR_LOOK_PAGE_BYTES;
-         n++) {
+    DR_TRY(dr_rows_next(rows, &row, err));
+    for (uint64_t n = 0; row != NULL && n < limit && bytes < DR_LOOK_PAGE_BYTES; n++) {
         dr_json_push(list, row_json(row, look->wants_cells, look->wants_text));
         bytes += dr_look_row_bytes(row, look->wants_cells);
         last = row->position;
-        rc = dr_rows_next(rows, &row, err);
+        DR_TRY(dr_rows_next(rows, &row, err));
     }
-    *next_out = rc == DR_OK && row != NULL ? position_json(&last) : json_null();
-    return rc;
-}
-
-static enum dr_code select_page(struct dr_rows *rows, const struct dr_rows_query *query,
-                                const struct dr_look *look, json_t **out, struct dr_err *err)
-{
-    json_t *next = NULL;
-    *out = NULL;
-    DR_TRY(dr_rows_select(rows, query, err));
-    json_t *list = json_array();
-    enum dr_code rc = read_page(rows, look, &list, &next, err);
-    json_t *page = json_pack("{s:o, s:o}", "rows", list, "next", next);
-    if (rc != DR_OK) {
-        json_decref(page);
-        return rc;
-    }
-    *out = page;
-    return page == NULL ? dr_fail_text(err) : DR_OK;
+    *next_out = row != NULL ? position_json(&last) : json_null();
+    return DR_OK;
 }
 
 enum dr_code dr_look_rows(struct dr_rows *rows, const struct dr_look *look, json_t **out,
                           struct dr_err *err)
 {
-    struct dr_rows_query query;
+    DR_AUTO(look_query) struct dr_rows_query query = {0};
+    DR_AUTO(json) json_t *list = json_array();
+    json_t *next = NULL;
     *out = NULL;
-    enum dr_code rc = dr_look_query(rows, look, &query, err);
-    if (rc == DR_OK) {
-        rc = select_page(rows, &query, look, out, err);
-    }
-    dr_look_query_fini(&query);
-    return rc;
+    DR_TRY(dr_look_query(rows, look, &query, err));
+    DR_TRY(dr_rows_select(rows, &query, err));
+    DR_TRY(read_page(rows, look, &list, &next, err));
+    *out = json_pack("{s:O, s:o}", "rows", list, "next", next);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* --- gaps ------------------------------------------------------------------------------------- */

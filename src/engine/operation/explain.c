@@ -368,14 +368,9 @@ enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json
 {
     DR_AUTO(str) struct dr_str text = {0};
     *out = NULL;
-    enum dr_code rc = dr_explain_op(q, op, &text, err);
-    if (rc == DR_OK) {
-        *out = explanation_json(q, op, &text);
-        rc = *out == NULL ? dr_fail_text(err) : dr_cause_add_json(q, op, *out, err);
-    }
-    if (rc != DR_OK) {
-        json_decref(*out);
-        *out = NULL;
-    }
-    return rc;
+    DR_TRY(dr_explain_op(q, op, &text, err));
+    DR_AUTO(json) json_t *explanation = explanation_json(q, op, &text);
+    DR_TRY(explanation == NULL ? dr_fail_text(err) : dr_cause_add_json(q, op, explanation, err));
+    *out = json_incref(explanation);
+    return DR_OK;
 }

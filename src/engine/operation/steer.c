@@ -61,19 +61,14 @@ enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *chan
     if (changes != NULL) {
         DR_TRY(dr_tuning_parse(changes, path, &tuning, err));
     }
-    json_t *whole = dr_tuning_to_json(&tuning);
+    DR_AUTO(json) json_t *whole = dr_tuning_to_json(&tuning);
     DR_AUTO(free) char *text = whole != NULL ? dr_json_text(whole) : NULL;
-    enum dr_code rc = DR_OK;
     if (text == NULL) {
-        rc = dr_fail_text(err);
+        return dr_fail_text(err);
     } else if (changes != NULL) {
-        rc = dr_queue_tune(q, op_id, text, tuning.priority, by, err);
+        DR_TRY(dr_queue_tune(q, op_id, text, tuning.priority, by, err));
     }
-    if (rc != DR_OK) {
-        json_decref(whole);
-        return rc;
-    }
-    *whole_out = whole;
+    *whole_out = json_incref(whole);
     return DR_OK;
 }
 

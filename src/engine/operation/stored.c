@@ -26,7 +26,7 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
 enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
                                 struct dr_err *err)
 {
-    struct dr_inventory v;
+    DR_AUTO(inventory) struct dr_inventory v = {0};
     *out = NULL;
     if (op->is_archive_expired) {
         return dr_fail(err, DR_REFUSED,
@@ -37,13 +37,8 @@ enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, stru
                        "operation %" PRId64 " was irreversible, and kept no archive", op->id);
     }
     DR_TRY(dr_op_check_own_archive(op, err));
-    enum dr_code rc = dr_inventory_take(q, op, &v, err);
-    if (rc == DR_OK) {
-        rc = dr_rows_open(&v.place, &v.expected, out, err);
-    }
-    if (rc == DR_OK) {
-        dr_rows_name_store(*out, op->store_url);
-    }
-    dr_inventory_fini(&v);
-    return rc;
+    DR_TRY(dr_inventory_take(q, op, &v, err));
+    DR_TRY(dr_rows_open(&v.place, &v.expected, out, err));
+    dr_rows_name_store(*out, op->store_url);
+    return DR_OK;
 }

@@ -18,27 +18,20 @@ static enum dr_code wipe(struct dr_queue *q, const struct dr_op *op, struct dr_e
 {
     char url[DR_URL_BYTES];
     DR_AUTO(secret) char *stored = NULL;
-    DR_AUTO(free) char *hidden = NULL;
     DR_AUTO(json) json_t *job = NULL;
-    enum dr_code rc = dr_queue_texts(q, op->id, &stored, NULL, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto("stored job", stored, strlen(stored), strlen(stored), &job, err);
+    DR_TRY(dr_queue_texts(q, op->id, &stored, NULL, NULL, err));
+    DR_TRY(dr_json_parse_upto("stored job", stored, strlen(stored), strlen(stored), &job, err));
+    if (!dr_logins_have_password(job)) {
+        return dr_queue_wipe_password(q, op->id, op->store_url, stored, err);
     }
-    const bool has_password = rc == DR_OK && dr_logins_have_password(job);
-    if (has_password) {
-        rc = dr_logins_hide(job, false, err);
-    }
-    DR_TRY(rc);
-    if (has_password && (hidden = dr_json_text_in_order(job)) == NULL) {
+    DR_TRY(dr_logins_hide(job, false, err));
+    DR_AUTO(free) char *hidden = dr_json_text_in_order(job);
+    if (hidden == NULL) {
         return dr_fail_text(err);
     }
-    DR_TRY(dr_queue_wipe_password(q, op->id,
-                                  has_password ? dr_secret_hide_url(op->store_url, url, sizeof url)
-                                               : op->store_url,
-                                  has_password ? hidden : stored, err));
-    if (has_password) {
-        (void)dr_queue_empty_log(q);
-    }
+    DR_TRY(dr_queue_wipe_password(q, op->id, dr_secret_hide_url(op->store_url, url, sizeof url),
+                                  hidden, err));
+    (void)dr_queue_empty_log(q);
     return DR_OK;
 }
 

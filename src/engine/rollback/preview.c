@@ -107,47 +107,56 @@ static bool is_compared(struct preview *p, const struct dr_lease *l)
     return is_known;
 }
 
+static enum dr_code open_store(struct preview *p, struct dr_lease *l, struct dr_err *err)
+{
+    const struct dr_rollback *r = p->rollback;
+    struct dr_address_plan plan;
+    DR_TRY(dr_address_open(r->queue, r->context, l, &p->env.session, err));
+    if (r->has_new_url || r->choice != NULL) { /* those were checked */
+        return DR_OK;
+    }
+    DR_TRY(dr_address_read_plan(r->queue, r->op.id, &plan, err));
+    return dr_address_confirm(&plan, p->env.session.store, err);
+}
+
+static enum dr_code try_batches(struct preview *p, struct dr_step_run *run, const char *node,
+                                struct dr_err *err)
+{
+    struct dr_step_report report = {0};
+    while (!report.is_done) {
+        DR_TRY(await_health(p, node, err));
+        DR_TRY(dr_step_batch(run, &p->budget, &report, err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code try_step(struct preview *p, struct dr_lease *l, struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
     struct dr_step_run *run = NULL;
-    struct dr_step_report report = {0};
     const char *node =
         r->choice != NULL && r->choice->aim.node != NULL ? r->choice->aim.node : l->node;
-    enum dr_code rc = DR_OK;
     l->has_new_url = l->has_new_url || r->choice != NULL;
     if (p->env.session.store == NULL) {
-        rc = dr_address_open(r->queue, r->context, l, &p->env.session, err);
-        if (rc == DR_OK && !r->has_new_url && r->choice == NULL) { /* those were checked */
-            struct dr_address_plan plan;
-            rc = dr_address_read_plan(r->queue, r->op.id, &plan, err);
-            rc = rc != DR_OK ? rc : dr_address_confirm(&plan, p->env.session.store, err);
-        }
+        DR_TRY(open_store(p, l, err));
     }
     p->env.archive = dr_custody_step_place(r->queue, l);
     p->undo.step_id = l->step_id;
     p->undo.round = l->undo_round;
     p->healthy_until = 0;
-    if (rc == DR_OK) {
-        rc = dr_step_begin(&p->env, l, &run, err);
-    }
-    while (rc == DR_OK && !report.is_done) {
-        rc = await_health(p, node, err);
-        if (rc == DR_OK) {
-            rc = dr_step_batch(run, &p->budget, &report, err);
-        }
-    }
+    DR_TRY(dr_step_begin(&p->env, l, &run, err));
+    const enum dr_code rc = try_batches(p, run, node, err);
     dr_step_end(run);
-    if (rc == DR_OK && p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL &&
-        r->op.parent_id != 0) {
-        rc = dr_erasure_warn(&p->env, l, err); /* a purge's archive may be too big for that */
+    DR_TRY(rc);
+    if (p->undo.restore.mode == DR_RESTORE_COMPARE && r->choice == NULL && r->op.parent_id != 0) {
+        DR_TRY(dr_erasure_warn(&p->env, l, err)); /* a purge's archive may be too big for that */
     }
     p->sum.done += l->mark.done;
     p->sum.undone += l->mark.undone;
     p->sum.conflicts += l->mark.conflicts;
     p->sum.misfits += l->mark.misfits;
     p->sum.damaged += l->mark.damaged;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code try_steps(struct preview *p, struct dr_err *err)
@@ -174,24 +183,17 @@ static enum dr_code prepare(struct preview *p, struct dr_err *err)
 {
     const struct dr_rollback *r = p->rollback;
     struct dr_tuning tuning;
-    if (p->compared == NULL || p->causes == NULL || p->lines == NULL ||
-        p->undo.restore.differences == NULL) {
-        return dr_fail_nomem(err);
+    if (r->choice == NULL) {
+        DR_TRY(dr_queue_check_rollback(r->queue, r->op.id, err));
     }
-    enum dr_code rc = r->choice != NULL ? DR_OK : dr_queue_check_rollback(r->queue, r->op.id, err);
-    if (rc == DR_OK) {
-        rc = dr_steer_read_tuning(r->queue, r->op.id, &tuning, err);
-    }
-    if (rc == DR_OK) {
-        p->budget = (struct dr_budget){.items_max = tuning.batch_items_max,
-                                       .bytes_max = tuning.batch_bytes_max,
-                                       .ms_max = tuning.batch_target_ms};
-        rc = dr_each_step(r->queue, r->op.id, DR_S_COUNT, count_step, p, err);
-    }
+    DR_TRY(dr_steer_read_tuning(r->queue, r->op.id, &tuning, err));
+    p->budget = (struct dr_budget){.items_max = tuning.batch_items_max,
+                                   .bytes_max = tuning.batch_bytes_max,
+                                   .ms_max = tuning.batch_target_ms};
+    DR_TRY(dr_each_step(r->queue, r->op.id, DR_S_COUNT, count_step, p, err));
     if (r->choice != NULL) {
         p->undo.creates_tables = r->choice->creates_tables;
     }
-    DR_TRY(rc);
     dr_layout_create(&p->env.layout);
     return dr_batch_create(&p->env.batch, err);
 }
@@ -268,8 +270,6 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
     p->undo.restore.fit = facts.fit;
     if (rc == DR_OK) {
         dr_layout_create(&p->env.layout);
-    }
-    if (rc == DR_OK) {
         rc = try_steps(p, err);
     }
     if (rc != DR_OK) {
@@ -279,6 +279,20 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
     p->undo.restore.fit = NULL;
     json_decref(facts.fit);
     return rc;
+}
+
+static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_source *place_out,
+                            struct dr_err *err)
+{
+    const struct dr_rollback *r = p->rollback;
+    *out = NULL;
+    *place_out = DR_AT_DATA;
+    DR_TRY(prepare(p, err));
+    *place_out = DR_AT_STORE;
+    DR_TRY(r->op.has_children ? dr_each_child(r->queue, r->op.id, try_child, p, err)
+                              : try_steps(p, err));
+    *out = result_of(p);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
@@ -299,18 +313,7 @@ enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mo
                                  .queue = r->queue,
                                  .still_mine = always_mine,
                                  .arg = &p};
-    *out = NULL;
-    *place_out = DR_AT_DATA;
-    enum dr_code rc = prepare(&p, err);
-    if (rc == DR_OK) {
-        *place_out = DR_AT_STORE;
-        rc = r->op.has_children ? dr_each_child(r->queue, r->op.id, try_child, &p, err)
-                                : try_steps(&p, err);
-    }
-    if (rc == DR_OK) {
-        *out = result_of(&p);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
+    const enum dr_code rc = try_all(&p, out, place_out, err);
     fini(&p);
     return rc;
 }

@@ -119,35 +119,39 @@ static enum dr_code put_with_key(struct dr_queue *q, struct dr_put put, struct s
     return rc;
 }
 
+/* `sealed` is the put with its new uid, and `slices` is empty. */
+static enum dr_code seal_and_put(struct dr_queue *q, struct dr_put sealed, struct dr_spool *slices,
+                                 struct sealing_feed *feed, int64_t *op_id_out, struct dr_err *err)
+{
+    DR_AUTO(free) char *request = NULL;
+    DR_AUTO(free) char *summary = NULL;
+    DR_TRY(seal_slices(&feed->key, sealed.slices, slices, err));
+    DR_TRY(feed->is_private
+               ? custody_seal_private(q, &feed->key, sealed.request_json, &request, err)
+               : custody_seal_request(&feed->key, sealed.request_json, &request, err));
+    if (feed->is_private && sealed.summary_json != NULL) {
+        DR_TRY(custody_seal_private(q, &feed->key, sealed.summary_json, &summary, err));
+        sealed.summary_json = summary;
+    }
+    sealed.slices = slices;
+    sealed.request_json = request;
+    return put_with_key(q, sealed, feed, op_id_out, err);
+}
+
 static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
                                struct sealing_feed feed, int64_t *op_id_out, struct dr_err *err)
 {
     char uid[DR_ARCHIVE_ID_BYTES];
     struct dr_spool *slices = dr_spool_create();
-    DR_AUTO(free) char *request = NULL;
-    DR_AUTO(free) char *summary = NULL;
     struct dr_put sealed = *put;
     sealed.uid = uid;
-    sealed.slices = slices;
     feed.arena = dr_arena_create(ARENA_BLOCK_BYTES);
     dr_data_key_make(&feed.key, uid);
     if (feed.is_private) {
         dr_uid_make_private(uid);
         sealed.plan_hash = 0; /* a name could be guessed from it */
     }
-    enum dr_code rc = seal_slices(&feed.key, put->slices, slices, err);
-    if (rc == DR_OK) {
-        rc = feed.is_private ? custody_seal_private(q, &feed.key, put->request_json, &request, err)
-                             : custody_seal_request(&feed.key, put->request_json, &request, err);
-    }
-    if (rc == DR_OK && feed.is_private && put->summary_json != NULL) {
-        rc = custody_seal_private(q, &feed.key, put->summary_json, &summary, err);
-        sealed.summary_json = summary;
-    }
-    if (rc == DR_OK) {
-        sealed.request_json = request;
-        rc = put_with_key(q, sealed, &feed, op_id_out, err);
-    }
+    const enum dr_code rc = seal_and_put(q, sealed, slices, &feed, op_id_out, err);
     dr_cipher_key_wipe(&feed.key);
     dr_arena_destroy(feed.arena);
     dr_spool_destroy(slices);
@@ -159,19 +163,15 @@ static enum dr_code put_erasure(struct dr_queue *q, const json_t *erasure, struc
                                 struct sealing_feed feed, int64_t *op_id_out, struct dr_err *err)
 {
     char key[DR_SECRECY_HASH_BYTES];
-    struct dr_erasure_draft draft;
-    enum dr_code rc = dr_erasure_draft(q, erasure, &draft, err);
-    if (rc == DR_OK && put.idempotency_key != NULL) {
-        rc = dr_secrecy_hash(q, put.idempotency_key, key, err);
+    DR_AUTO(erasure_draft) struct dr_erasure_draft draft = {0};
+    DR_TRY(dr_erasure_draft(q, erasure, &draft, err));
+    if (put.idempotency_key != NULL) {
+        DR_TRY(dr_secrecy_hash(q, put.idempotency_key, key, err));
         put.idempotency_key = key;
     }
     put.erasure = &draft;
     feed.is_private = true;
-    if (rc == DR_OK) {
-        rc = put_sealed(q, &put, feed, op_id_out, err);
-    }
-    dr_erasure_draft_fini(&draft);
-    return rc;
+    return put_sealed(q, &put, feed, op_id_out, err);
 }
 
 enum dr_code dr_secrecy_put(struct dr_queue *q, const struct dr_plan *plan,
@@ -235,25 +235,32 @@ static enum dr_code open_cursor(const struct dr_cipher_key *key, struct dr_lease
     return DR_OK;
 }
 
-enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l, struct dr_err *err)
+static enum dr_code open_with_key(const struct dr_cipher_key *key, struct dr_lease *l,
+                                  struct dr_err *err)
 {
-    const struct dr_archive_location place = dr_custody_step_place(q, l);
-    struct dr_cipher_key key;
     DR_AUTO(free) char *command = NULL;
-    enum dr_code rc = dr_data_key_load(&place, &key, err);
-    if (key.is_set && has_sealed_command(l->kind, dr_uid_is_private(l->op_uid))) {
-        rc = open_command(&key, l->query, &command, err);
+    if (key->is_set && has_sealed_command(l->kind, dr_uid_is_private(l->op_uid))) {
+        DR_TRY(open_command(key, l->query, &command, err));
     }
-    if (rc == DR_OK && key.is_set && l->mark.cursor_len > 0) {
-        rc = open_cursor(&key, l, err);
+    if (key->is_set && l->mark.cursor_len > 0) {
+        DR_TRY(open_cursor(key, l, err));
     }
-    if (rc == DR_OK && command != NULL) {
+    if (command != NULL) {
         char *stored = l->query;
         l->query = command;
         command = stored;
     }
+    l->key = *key;
+    return DR_OK;
+}
+
+enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l, struct dr_err *err)
+{
+    const struct dr_archive_location place = dr_custody_step_place(q, l);
+    struct dr_cipher_key key;
+    enum dr_code rc = dr_data_key_load(&place, &key, err);
     if (rc == DR_OK) {
-        l->key = key;
+        rc = open_with_key(&key, l, err);
     }
     dr_cipher_key_wipe(&key);
     return rc;

@@ -114,18 +114,16 @@ static const char *sealed_in(const json_t *job, const char *member)
 static enum dr_code open_private(const struct dr_cipher_key *key, json_t **job, struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
-    json_t *whole = NULL;
-    enum dr_code rc = dr_cipher_open_text(key, "private", sealed_in(*job, "private"), &text, err);
-    if (rc == DR_OK) {
-        rc = parse_request(text, &whole, err);
-    }
+    DR_AUTO(json) json_t *whole = NULL;
+    DR_TRY(dr_cipher_open_text(key, "private", sealed_in(*job, "private"), &text, err));
+    DR_TRY(parse_request(text, &whole, err));
     (void)json_object_del(*job, "private");
-    if (rc == DR_OK && json_object_update(whole, *job) != 0) {
-        rc = dr_fail_text(err);
+    if (json_object_update(whole, *job) != 0) {
+        return dr_fail_text(err);
     }
     json_decref(*job);
-    *job = whole;
-    return rc;
+    *job = json_incref(whole);
+    return DR_OK;
 }
 
 enum dr_code custody_open_job(const struct dr_archive_location *place, json_t *stored, json_t **out,
@@ -149,12 +147,9 @@ static enum dr_code open_moment(const struct dr_cipher_key *key, const char *sea
 {
     DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *hidden = NULL;
-    enum dr_code rc = dr_cipher_open_text(key, "moment", sealed, &text, err);
-    if (rc == DR_OK) {
-        rc = parse_request(text, &hidden, err);
-    }
+    DR_TRY(dr_cipher_open_text(key, "moment", sealed, &text, err));
+    DR_TRY(parse_request(text, &hidden, err));
     (void)json_object_del(job, "moment");
-    DR_TRY(rc);
     if (json_object_update(job, hidden) != 0) {
         return dr_fail_text(err);
     }

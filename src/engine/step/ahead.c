@@ -157,14 +157,14 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     a->depth += a->depth == 0;
     open_second_store(run);
     const bool is_beside = is_worthwhile && is_sent && a->store != NULL;
-    enum dr_code rc = is_sent ? DR_OK : send_batch(run, run->env->batch, err);
-    if (rc == DR_OK && is_worthwhile && !is_beside) {
+    if (!is_sent) {
+        DR_TRY(send_batch(run, run->env->batch, err));
+    }
+    if (is_worthwhile && !is_beside) {
         (void)read_on(run);
     }
     const int64_t begin_us = dr_mono_us();
-    if (rc == DR_OK) {
-        rc = dr_remote_await(run->writer, run->frame.upto, err);
-    }
+    const enum dr_code rc = dr_remote_await(run->writer, run->frame.upto, err);
     a->depth += a->depth < DEPTH_MAX && dr_mono_us() - begin_us > LONG_WAIT_US;
     a->has_thread = rc == DR_OK && is_beside && pthread_create(&a->thread, NULL, read_on, run) == 0;
     return rc;

@@ -73,11 +73,8 @@ enum dr_code dr_step_erase_orphans(struct dr_store *store, const struct dr_range
         return DR_OK;
     }
     DR_TRY(dr_batch_create(&keys, err));
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = add_keys(keys, frame, err)) == DR_OK) {
-        rc = erase_orphans(store, owners, frame, keys, &ignored, err);
-    }
-    return rc;
+    DR_TRY(add_keys(keys, frame, err));
+    return erase_orphans(store, owners, frame, keys, &ignored, err);
 }
 
 /* ---- after a stop ---- */
@@ -103,15 +100,15 @@ static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
                              .spec = DR_DOCUMENT_WITH_ATTACHED};
     struct dr_op op;
     DR_TRY(dr_step_erase_orphans(store, &range, frame, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_queue_op(q, c->op_id, &op, err)) != DR_OK || !is_coming_back(&op)) {
-        return rc;
+    DR_TRY(dr_queue_op(q, c->op_id, &op, err));
+    if (!is_coming_back(&op)) {
+        return DR_OK;
     }
     range.collection = dr_document_attached_name(range.collection, frame->arena);
-    rc = range.collection == NULL
-             ? dr_fail_nomem(err)
-             : dr_store_restore(store, &range, frame, &(struct dr_tally){0}, err);
-    return rc != DR_OK ? rc : dr_fail(err, DR_BUSY, "%s", awaits_undo);
+    DR_TRY(range.collection == NULL
+               ? dr_fail_nomem(err)
+               : dr_store_restore(store, &range, frame, &(struct dr_tally){0}, err));
+    return dr_fail(err, DR_BUSY, "%s", awaits_undo);
 }
 
 enum dr_code dr_step_clean_up_orphans(struct dr_queue *q, const struct dr_op *op,
@@ -249,19 +246,26 @@ static void finish_orphans(const struct group *g, enum dr_code rc)
     }
 }
 
+/* The owners are gone. */
+static enum dr_code erase_attached(struct group *g, const struct dr_tally *owners,
+                                   struct dr_tally *attached, struct dr_err *err)
+{
+    struct dr_step_run *run = g->run;
+    DR_TRY(dr_fault_pass("erase.owners", err));
+    DR_TRY(erase_orphans(g->store, &run->spec.range, run->env->batch, g->keys, attached, err));
+    if (attached->changed > 0 && owners->changed == 0 && run->spec.with_archive) {
+        return dr_fail(err, DR_BUSY, "%s: a delete has missed some items", g->range.collection);
+    }
+    return DR_OK;
+}
+
 static enum dr_code erase(struct group *g, struct dr_step_report *report, struct dr_err *err)
 {
     struct dr_step_run *run = g->run;
     struct dr_tally owners = {0}, attached = {0};
     enum dr_code rc = dr_store_erase(g->store, &run->spec.range, run->env->batch, &owners, err);
     if (rc == DR_OK) {
-        if ((rc = dr_fault_pass("erase.owners", err)) == DR_OK) {
-            rc =
-                erase_orphans(g->store, &run->spec.range, run->env->batch, g->keys, &attached, err);
-        }
-        if (rc == DR_OK && attached.changed > 0 && owners.changed == 0 && run->spec.with_archive) {
-            rc = dr_fail(err, DR_BUSY, "%s: a delete has missed some items", g->range.collection);
-        }
+        rc = erase_attached(g, &owners, &attached, err);
         finish_orphans(g, rc);
     }
     if (rc != DR_OK) { /* frames are probed when the step begins again */
@@ -278,13 +282,20 @@ static enum dr_code erase(struct group *g, struct dr_step_report *report, struct
     return DR_OK;
 }
 
+static void dr_auto_group(struct group *g)
+{
+    dr_batch_destroy(g->read);
+    dr_batch_destroy(g->keys);
+    dr_free(g->frame_items);
+}
+
 enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budget *budget,
                                   struct dr_step_report *report, bool *is_erased_out,
                                   struct dr_err *err)
 {
     const struct dr_step_env *env = run->env;
-    struct group g = {.run = run, .store = env->session.store};
-    enum dr_code rc = fit_budget(&g, budget, err);
+    DR_AUTO(group) struct group g = {.run = run, .store = env->session.store};
+    const enum dr_code rc = fit_budget(&g, budget, err);
     *is_erased_out = g.range.collection != NULL;
     DR_TRY(rc);
     if (!*is_erased_out) {
@@ -298,13 +309,9 @@ enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budge
                        " items can only go together; raise \"max_items\" and retry",
                        run->spec.range.collection, report->read);
     }
-    if ((rc = record_cleanup(run, err)) == DR_OK && (rc = dr_batch_create(&g.read, err)) == DR_OK &&
-        (rc = dr_batch_create(&g.keys, err)) == DR_OK &&
-        (rc = secure(&g, *budget, report, err)) == DR_OK) {
-        rc = erase(&g, report, err);
-    }
-    dr_batch_destroy(g.read);
-    dr_batch_destroy(g.keys);
-    dr_free(g.frame_items);
-    return rc;
+    DR_TRY(record_cleanup(run, err));
+    DR_TRY(dr_batch_create(&g.read, err));
+    DR_TRY(dr_batch_create(&g.keys, err));
+    DR_TRY(secure(&g, *budget, report, err));
+    return erase(&g, report, err);
 }

@@ -25,20 +25,16 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
                              err);
     }
     DR_TRY(dr_address_read_plan(q, c->op_id, &plan, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_session_open(context, dr_runner_find(c->store_url, c->command),
-                                             c->store_url, &s, err)) != DR_OK) {
-        return rc;
-    }
-    rc = dr_address_confirm(&plan, s.store, err);
+    DR_TRY(
+        dr_session_open(context, dr_runner_find(c->store_url, c->command), c->store_url, &s, err));
+    enum dr_code rc = dr_address_confirm(&plan, s.store, err);
     if (rc == DR_REFUSED) {
         rc = dr_fail(err, rc,
                      "the address of operation %" PRId64
                      " leads to another database now; correct that. If this is the copy that "
                      "replaces the first one, run drover cleanup --same-database %" PRId64,
                      c->op_id, c->op_id);
-    }
-    if (rc == DR_OK) {
+    } else if (rc == DR_OK) {
         rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, c, err)
                             : dr_session_command(&s, c->node, c->command, err);
     }

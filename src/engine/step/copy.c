@@ -30,10 +30,9 @@ static enum dr_code batch_copy(struct dr_step_run *run, const struct dr_budget *
 {
     const struct dr_session *s = &run->env->session;
     struct dr_lease *l = run->lease;
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK) {
-        rc = s->runner->batch(s->impl, run->env, l, budget, &run->cursor, report, err);
-    }
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    const enum dr_code rc =
+        s->runner->batch(s->impl, run->env, l, budget, &run->cursor, report, err);
     if (rc != DR_OK) {
         *report = (struct dr_step_report){0}; /* a batch that failed does not count */
         return rc;

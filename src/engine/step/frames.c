@@ -130,14 +130,14 @@ static enum dr_code probe_frame(void *arg, uint64_t n, struct dr_tally *tally, s
 {
     const struct probing *p = arg;
     const struct dr_step_env *env = p->run->env;
-    enum dr_code rc = dr_step_load_frame(p->reader, n, env->batch, err);
-    if (rc == DR_OK && p->run->writer != NULL) {
-        rc = dr_step_erase_orphans(env->session.store, &p->run->spec.range, env->batch, err);
+    DR_TRY(dr_step_load_frame(p->reader, n, env->batch, err));
+    if (p->run->writer != NULL) {
+        DR_TRY(dr_step_erase_orphans(env->session.store, &p->run->spec.range, env->batch, err));
     }
     const struct dr_range range = dr_step_frame_range(p->run);
-    return rc == DR_OK && env->batch->count > 0
+    return env->batch->count > 0
                ? dr_store_probe(env->session.store, &range, env->batch, tally, err)
-               : rc;
+               : DR_OK;
 }
 
 enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_reader *reader,

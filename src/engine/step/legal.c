@@ -20,11 +20,10 @@ enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
     if (s->store == NULL) {
         return dr_legal_hold_version(q, &run->legal_version, err);
     }
-    enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
+    const enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
     run->legal_version = dr_store_legal_holds(s->store)->version;
-    if (rc != DR_OK || (rc = dr_legal_hold_guard_session(s, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(dr_legal_hold_guard_session(s, err));
     return dr_legal_count_before(q, run->lease, s->store, err);
 }
 

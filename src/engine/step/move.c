@@ -185,13 +185,10 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
         }
     }
     m->is_noted = false;
-    enum dr_code rc = DR_OK;
-    if ((rc = note_stayers(run, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(note_stayers(run, err));
     range.before_partial_commit = note_stayers;
     range.arg = run;
-    rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
+    const enum dr_code rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
     tally->changed += b->count - m->part.count; /* so that they are pending */
     DR_TRY(rc);
     if (mark_stayers(run) + tally->erased != b->count) {
@@ -261,16 +258,14 @@ static enum dr_code load_whole(struct move *m, struct dr_archive_reader *reader,
 {
     uint64_t count = 0;
     dr_batch_reset(m->frame);
-    enum dr_code rc = dr_archive_read(reader, n, item_out, &count, err);
-    for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_archive_read(reader, n, item_out, &count, err));
+    for (uint64_t i = 0; i < count; i++) {
         const struct dr_archive_item *item = &(*item_out)[i];
-        rc = dr_batch_add(m->frame, item->key, item->key_len, item->value, item->value_len, err);
-        if (rc == DR_OK) {
-            m->frame->item[i].has_stayed = item->outcome == DR_ARCHIVE_STAYED;
-        }
+        DR_TRY(dr_batch_add(m->frame, item->key, item->key_len, item->value, item->value_len, err));
+        m->frame->item[i].has_stayed = item->outcome == DR_ARCHIVE_STAYED;
     }
     m->frame->schema = dr_archive_schema(reader);
-    return rc;
+    return DR_OK;
 }
 
 /* The rows of a transaction go together. If the probe found some of them gone and none unchanged,
@@ -332,15 +327,16 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
 
 /* --- the undo --- */
 
+static enum dr_code reach_history(struct dr_step_run *run, struct dr_err *err)
+{
+    DR_TRY(dr_move_begin(run, err));
+    DR_TRY(dr_dest_recognise(run->move->dest, err));
+    return dr_step_guard_history(run, err);
+}
+
 enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
 {
-    enum dr_code rc = dr_move_begin(run, err);
-    if (rc == DR_OK) {
-        rc = dr_dest_recognise(run->move->dest, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_step_guard_history(run, err);
-    }
+    enum dr_code rc = reach_history(run, err);
     if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
         const struct dr_err cause = *err;
         rc = dr_fail(err, rc,

@@ -44,19 +44,16 @@ static enum dr_code sum_frames(struct dr_step_run *run, struct frame_sums *out, 
     struct dr_archive_reader *reader = NULL;
     *out = (struct frame_sums){0};
     seal(run);
-    enum dr_code rc = dr_remote_flush(run->writer, err);
-    if (rc == DR_OK) {
-        rc = dr_step_open_reader(run, &reader, err);
-    }
-    for (uint64_t n = 0; rc == DR_OK && n < dr_archive_frame_count(reader); n++) {
+    DR_TRY(dr_remote_flush(run->writer, err));
+    DR_TRY(dr_step_open_reader(run, &reader, err));
+    for (uint64_t n = 0; n < dr_archive_frame_count(reader); n++) {
         const struct dr_archive_frame frame = dr_archive_frame_at(reader, n);
         out->live += frame.is_damaged ? 0 : frame.count - frame.stayed;
         out->deleted += frame.is_damaged ? 0 : frame.deleted;
     }
-    out->is_durable =
-        rc == DR_OK && dr_archive_summary(reader).bytes <= dr_archive_length(run->writer);
+    out->is_durable = dr_archive_summary(reader).bytes <= dr_archive_length(run->writer);
     dr_archive_read_close(reader);
-    return rc;
+    return DR_OK;
 }
 
 /* Gives an outcome to the frames from `first` on that are not void. */
@@ -284,12 +281,12 @@ static enum dr_code open_segment(struct dr_step_run *run, struct dr_err *err)
 
 static enum dr_code begin_partition(struct dr_step_run *run, struct dr_err *err)
 {
-    enum dr_code rc = open_partition(run, err);
-    if (rc == DR_OK && run->spec.with_archive) {
-        rc = open_segment(run, err);
+    DR_TRY(open_partition(run, err));
+    if (run->spec.with_archive) {
+        DR_TRY(open_segment(run, err));
     }
-    run->lease->needs_probe = run->lease->needs_probe && rc != DR_OK;
-    return rc;
+    run->lease->needs_probe = false;
+    return DR_OK;
 }
 
 static enum dr_code check_limit(struct dr_step_run *run, struct dr_err *err)
@@ -314,10 +311,9 @@ static enum dr_code check_pace(struct dr_step_run *run, struct dr_err *err)
     if (run_time_ms == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_op(run->env->queue, run->lease->op_id, &op, err);
+    DR_TRY(dr_queue_op(run->env->queue, run->lease->op_id, &op, err));
     const double spent =
         (double)(dr_queue_now(run->env->queue) - op.wanted_since) / (double)run_time_ms;
-    DR_TRY(rc);
     if (op.items_done > 0 || spent < 0.5) {
         return DR_OK;
     }
@@ -412,11 +408,11 @@ static enum dr_code settle(struct dr_step_run *run, struct dr_err *err)
 /* A copy goes elsewhere, and a restore of some items may need none of this step. */
 static bool needs_partition(const struct dr_choice *choice, int64_t step_id)
 {
-    bool is_so = !choice->is_partial;
+    bool is_needed = !choice->is_partial;
     for (size_t i = 0; i < choice->frame_count; i++) {
-        is_so = is_so || choice->frame[i].step_id == step_id;
+        is_needed = is_needed || choice->frame[i].step_id == step_id;
     }
-    return is_so && !choice->aim.is_copy;
+    return is_needed && !choice->aim.is_copy;
 }
 
 enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *err)
@@ -429,23 +425,24 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
         (undo->choice != NULL && !needs_partition(undo->choice, run->lease->step_id))) {
         return DR_OK;
     }
-    enum dr_code rc = open_partition(run, err);
-    if (rc == DR_OK && is_writing && undo->choice == NULL && m->undo_position == 0 &&
+    DR_TRY(open_partition(run, err));
+    if (is_writing && undo->choice == NULL && m->undo_position == 0 &&
         (m->done == 0 || run->partition_state == DR_PARTITION_DETACHED)) {
-        rc = settle(run, err);
+        DR_TRY(settle(run, err));
     }
-    if (rc == DR_OK && undo->restore.fit != NULL &&
-        (rc = run->partition_ops->follow(run->partition, undo->restore.fit, err)) == DR_OK) {
-        rc = find(run, err);
+    if (undo->restore.fit != NULL) {
+        DR_TRY(run->partition_ops->follow(run->partition, undo->restore.fit, err));
+        DR_TRY(find(run, err));
     }
-    if (rc == DR_OK && is_writing && run->partition_state == DR_PARTITION_GONE) {
-        rc = run->partition_ops->remake(run->partition, &difference, err);
+    if (is_writing && run->partition_state == DR_PARTITION_GONE) {
+        const enum dr_code rc = run->partition_ops->remake(run->partition, &difference, err);
         dr_fault_mark("partition.remade");
+        DR_TRY(rc);
     }
-    if (rc == DR_OK && difference.code != DR_OK) {
+    if (difference.code != DR_OK) {
         run->note = dr_arena_printf(run->arena, "partition %s is not back as it was: %.300s",
                                     run->partition_ops->name(run->partition), difference.msg);
     }
     run->awaits_partition = !is_writing && run->partition_state != DR_PARTITION_ATTACHED;
-    return rc;
+    return DR_OK;
 }

@@ -68,31 +68,28 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
 {
     uint64_t rows = 0;
     bool is_end = true;
-    enum dr_code rc =
-        dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err);
-    if (rc == DR_OK) {
-        rc = count_some(run, budget, &rows, &is_end, err);
-    }
+    DR_TRY(
+        dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
+    DR_TRY(count_some(run, budget, &rows, &is_end, err));
     if (!is_end) {
-        return rc;
+        return DR_OK;
     }
-    if (rc == DR_OK && run->spec.range.is_live) {
+    if (run->spec.range.is_live) {
         report->late = rows;
-    } else if (rc == DR_OK && rows > 0) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "%s on %s: %" PRIu64
-                     " items remain after the deletion; stop whatever is still writing them, erase "
-                     "them with a new operation, then retry this step",
-                     run->spec.range.collection, run->spec.range.node, rows);
+    } else if (rows > 0) {
+        return dr_fail(
+            err, DR_CONFLICT,
+            "%s on %s: %" PRIu64
+            " items remain after the deletion; stop whatever is still writing them, erase "
+            "them with a new operation, then retry this step",
+            run->spec.range.collection, run->spec.range.node, rows);
     }
-    if (rc == DR_OK) {
-        rc = dr_step_note_held(run, err);
-    }
-    if (rc == DR_OK && dr_step_is_key_store(run)) {
+    DR_TRY(dr_step_note_held(run, err));
+    if (dr_step_is_key_store(run)) {
         report->note = run->env->batch->is_proven ? note_acknowledged : note_read_again;
     }
-    report->is_done = rc == DR_OK;
-    return rc;
+    report->is_done = true;
+    return DR_OK;
 }
 
 /* Look before undoing: what is gone need not be removed, and a node that does not answer is asked
@@ -153,19 +150,17 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     struct dr_lease *l = run->lease;
     const struct dr_session *s = &run->env->session;
     bool is_undone = false;
-    enum dr_code rc = run->env->still_mine(run->env->arg, err);
-    if (rc == DR_OK && s->runner != NULL && s->runner->begin != NULL) {
-        rc = s->runner->begin(s->impl, run->env->queue, l->op_id, err);
+    DR_TRY(run->env->still_mine(run->env->arg, err));
+    if (s->runner != NULL && s->runner->begin != NULL) {
+        DR_TRY(s->runner->begin(s->impl, run->env->queue, l->op_id, err));
     }
-    if (rc == DR_OK) {
-        rc = l->is_undo ? check_undo(run, &is_undone, err) : dr_step_await_release(run, err);
+    DR_TRY(l->is_undo ? check_undo(run, &is_undone, err) : dr_step_await_release(run, err));
+    if (!is_undone) {
+        DR_TRY(l->is_undo ? undo_command(run, err)
+                          : dr_session_command(&run->env->session, l->node, l->query, err));
     }
-    if (rc == DR_OK && !is_undone) {
-        rc = l->is_undo ? undo_command(run, err)
-                        : dr_session_command(&run->env->session, l->node, l->query, err);
-    }
-    report->is_done = rc == DR_OK;
-    return rc;
+    report->is_done = true;
+    return DR_OK;
 }
 
 const struct step_ops *dr_step_ops_verify(void)

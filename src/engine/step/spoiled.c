@@ -72,12 +72,10 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
             DR_TRY(spoil(run, &one, is_attached, DR_FATE_CONFLICT, err));
         }
     }
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = dr_step_try_batch(run, err)) == DR_OK) {
-        rc = note_present(run, is_attached, err);
-    }
+    DR_TRY(dr_step_try_batch(run, err));
+    DR_TRY(note_present(run, is_attached, err));
     DR_AUTO(str) struct dr_str key = {0};
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
         const bool has_parts =
@@ -92,7 +90,7 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
             DR_TRY(spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A damaged frame counts as an empty one of attached items. It is listed in its turn. */
@@ -209,29 +207,25 @@ static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const j
                                     uint64_t *count, struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
-    struct dr_str key = {0};
+    DR_AUTO(str) struct dr_str key = {0};
     struct dr_tally tally = {0};
     uint64_t kept = 0;
     bool is_attached = false;
-    enum dr_code rc = load_member(run, n, &is_attached, err);
-    for (uint64_t i = 0; rc == DR_OK && is_attached && i < b->count; i++) {
+    DR_TRY(load_member(run, n, &is_attached, err));
+    for (uint64_t i = 0; is_attached && i < b->count; i++) {
         dr_step_read_group(&b->item[i], true, &key);
         b->item[kept] = b->item[i];
         kept += json_object_getn(owners, dr_str_text(&key), key.len) != NULL;
     }
-    dr_str_fini(&key);
     b->count = kept;
-    DR_TRY(rc);
     if (kept == 0) {
         return DR_OK;
     }
     struct dr_range range = dr_step_frame_range(run);
     range =
         (struct dr_range){.collection = range.collection, .node = range.node, .access = DR_BY_SCAN};
-    if ((rc = dr_store_epoch(run->env->session.store, range.collection, &range.epoch, err)) ==
-        DR_OK) {
-        rc = dr_store_erase(run->env->session.store, &range, b, &tally, err);
-    }
+    DR_TRY(dr_store_epoch(run->env->session.store, range.collection, &range.epoch, err));
+    const enum dr_code rc = dr_store_erase(run->env->session.store, &range, b, &tally, err);
     *count += tally.erased;
     return rc;
 }
@@ -257,23 +251,23 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
     }
     DR_AUTO(json) json_t *taken = json_object();
     DR_AUTO(str) struct dr_str key = {0};
-    enum dr_code rc = note_present(run, true, err);
-    for (uint64_t i = 0; rc == DR_OK && i < b->count; i++) {
+    DR_TRY(note_present(run, true, err));
+    for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].reject == NULL ||
             dr_reject_fate(b->item[i].reject->cause) != DR_FATE_CONFLICT) {
             continue;
         }
         dr_step_read_group(&b->item[i], true, &key);
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
-            rc = json_object_getn(run->present, key.data, key.len) == NULL &&
-                         json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
-                     ? dr_fail_text(err)
-                     : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err);
+            DR_TRY(json_object_getn(run->present, key.data, key.len) == NULL &&
+                           json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
+                       ? dr_fail_text(err)
+                       : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err));
         }
     }
     const bool may_erase = json_object_size(taken) > 0 && !is_renamed(run);
-    for (; rc == DR_OK && may_erase && n < run->spoiled_upto; n++) {
+    for (; may_erase && n < run->spoiled_upto; n++) {
         DR_TRY(take_back_frame(run, n, taken, count_out, err));
     }
-    return rc;
+    return DR_OK;
 }

@@ -55,26 +55,23 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
     const struct dr_archive_known known = {.frames = d->lease->mark.archive_frames,
                                            .bytes = d->lease->mark.archive_bytes};
     struct dr_archive_writer *own = NULL;
-    enum dr_code rc = DR_OK;
     if (d->writer == NULL && d->env->undo->restore.mode != DR_RESTORE_WRITE) {
         return DR_OK;
     }
     if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {
-        rc = dr_queue_note(
+        DR_TRY(dr_queue_note(
             d->env->queue, d->lease->op_id, DR_NOTE_PLAIN,
             "most rows of an interrupted batch were still there, so it counts as not committed; "
             "a rollback brings back those that were missing only with --undo-later",
-            err);
+            err));
     }
-    if (rc == DR_OK && d->writer == NULL) {
-        rc = dr_archive_open(&d->env->archive, &known,
-                             undoes_later(d->env->undo) ? DR_ARCHIVE_ACCEPT_DAMAGE
-                                                        : DR_ARCHIVE_REFUSE_DAMAGE,
-                             &own, err);
+    if (d->writer == NULL) {
+        DR_TRY(dr_archive_open(&d->env->archive, &known,
+                               undoes_later(d->env->undo) ? DR_ARCHIVE_ACCEPT_DAMAGE
+                                                          : DR_ARCHIVE_REFUSE_DAMAGE,
+                               &own, err));
     }
-    if (rc == DR_OK) {
-        rc = dr_archive_put_verdict(own != NULL ? own : d->writer, n, verdict, err);
-    }
+    const enum dr_code rc = dr_archive_put_verdict(own != NULL ? own : d->writer, n, verdict, err);
     dr_archive_close(own);
     return rc;
 }

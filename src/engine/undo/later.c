@@ -102,7 +102,6 @@ static bool may_be_same_today(const struct look *k, const char *planned)
 {
     struct dr_store_identity own = {0};
     struct dr_store_identity other = {0};
-    struct dr_store *store = NULL;
     struct dr_err ignored = {0};
     const char *engine = dr_url_engine(k->other.store_url);
     const char *node = engine != NULL && strcmp(engine, "mysql") == 0 ? k->lease->node : NULL;
@@ -110,11 +109,7 @@ static bool may_be_same_today(const struct look *k, const char *planned)
         own.database[0] == '\0' || dr_identity_shares_word(own.database, planned)) {
         return true;
     }
-    enum dr_code rc = dr_store_open(k->other.store_url, &store, &ignored);
-    if (rc == DR_OK) {
-        rc = dr_store_identify(store, node, &other, &ignored);
-    }
-    dr_store_close(store);
+    const enum dr_code rc = dr_address_identify(k->other.store_url, node, &other, &ignored);
     if (rc != DR_OK) {
         return rc != DR_NOT_FOUND;
     }

@@ -102,7 +102,7 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
                                   const json_t *fit, json_t **out, struct dr_err *err)
 {
     char home[DR_URL_BYTES] = "";
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     const char *dot = strrchr(op->target, '.');
     *out = NULL;
     if (dot == NULL || op->started_at == 0 || op->origin.op_id != 0 || op->is_irreversible ||
@@ -111,19 +111,19 @@ enum dr_code dr_undo_follow_shard(struct dr_queue *q, const struct dr_op *op, co
         return DR_OK;
     }
     const char *table = fact_of(summary, "sharded_table");
-    enum dr_code rc = table == NULL ? DR_OK : find_home(q, op, dot + 1, table, home, err);
-    if (rc == DR_OK && home[0] != '\0' && (url == NULL || dr_url_is_same_place(url, home))) {
-        DR_AUTO(json) json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
-        url = url != NULL ? url : home;
-        rc = strcmp(url, DR_SHARDED_URL) == 0 ? DR_OK
-                                              : rename_to(url, dot + 1, table, &options, err);
-        if (rc == DR_OK &&
-            (*out = json_pack("{s:s, s:O}", "url", url, "options", options)) == NULL) {
-            rc = dr_fail_text(err);
-        }
+    if (table != NULL) {
+        DR_TRY(find_home(q, op, dot + 1, table, home, err));
     }
-    json_decref(summary);
-    return rc;
+    if (home[0] == '\0' || (url != NULL && !dr_url_is_same_place(url, home))) {
+        return DR_OK;
+    }
+    DR_AUTO(json) json_t *options = fit == NULL ? json_object() : json_deep_copy(fit);
+    url = url != NULL ? url : home;
+    if (strcmp(url, DR_SHARDED_URL) != 0) {
+        DR_TRY(rename_to(url, dot + 1, table, &options, err));
+    }
+    *out = json_pack("{s:s, s:O}", "url", url, "options", options);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *collection,

@@ -115,6 +115,14 @@ static enum dr_code end_torn_line(int fd, const char *path, off_t bytes, struct 
     return last != '\n' ? dr_file_write_all(fd, path, "\n", 1, err) : DR_OK;
 }
 
+static enum dr_code write_lines(const struct dr_undo *u, int fd, const char *path, off_t bytes,
+                                struct dr_err *err)
+{
+    DR_TRY(end_torn_line(fd, path, bytes, err));
+    DR_TRY(dr_file_write_all(fd, path, dr_str_text(&u->lines), u->lines.len, err));
+    return dr_file_sync(fd, path, err);
+}
+
 static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
 {
     char folder[PATH_MAX];
@@ -124,13 +132,7 @@ static enum dr_code append(const struct dr_undo *u, struct dr_err *err)
     DR_TRY(open_locked(dr_conflicts_path(u->data_dir, u->op_id, path), O_RDWR | O_CREAT | O_APPEND,
                        &fd, err));
     off_t bytes = lseek(fd, 0, SEEK_END);
-    enum dr_code rc = end_torn_line(fd, path, bytes, err);
-    if (rc == DR_OK) {
-        rc = dr_file_write_all(fd, path, dr_str_text(&u->lines), u->lines.len, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_file_sync(fd, path, err);
-    }
+    const enum dr_code rc = write_lines(u, fd, path, bytes, err);
     (void)close(fd);
     return rc == DR_OK && bytes == 0 ? dr_dir_sync(folder, err) : rc;
 }

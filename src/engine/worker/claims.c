@@ -18,14 +18,14 @@ enum {
 
 static bool is_held(struct pool *p, int64_t op_id)
 {
-    bool is_so = false;
+    bool is_found = false;
     for (uint32_t i = 0; i < p->threads; i++) {
         struct worker *w = &p->worker[i];
         (void)pthread_mutex_lock(&w->mutex);
-        is_so |= w->holds && w->held.op_id == op_id;
+        is_found |= w->holds && w->held.op_id == op_id;
         (void)pthread_mutex_unlock(&w->mutex);
     }
-    return is_so;
+    return is_found;
 }
 
 static void log_inability(struct pool *p, int64_t op_id, const char *why)
@@ -52,19 +52,23 @@ static enum dr_code reserve_doubts(struct pool *p, const struct op_control *o, s
     return DR_OK;
 }
 
+static enum dr_code read_guards(struct pool *p, int64_t op_id, struct op_control *o,
+                                struct dr_err *err)
+{
+    DR_TRY(dr_control_add(p->control, op_id, err));
+    if (!dr_control_get(p->control, op_id, o)) {
+        return dr_fail(err, DR_BUSY, "too many operations at once");
+    }
+    if (o->max_items > 0) {
+        DR_TRY(reserve_doubts(p, o, err));
+    }
+    return dr_queue_keep_drift_limit(p->config->queue, op_id, &o->drift_limit, err);
+}
+
 static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, struct dr_err *err)
 {
     struct op_control o = {0};
-    enum dr_code rc = dr_control_add(p->control, op_id, err);
-    if (rc == DR_OK && !dr_control_get(p->control, op_id, &o)) {
-        rc = dr_fail(err, DR_BUSY, "too many operations at once");
-    }
-    if (rc == DR_OK && o.max_items > 0) {
-        rc = reserve_doubts(p, &o, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_keep_drift_limit(p->config->queue, op_id, &o.drift_limit, err);
-    }
+    const enum dr_code rc = read_guards(p, op_id, &o, err);
     if (rc != DR_OK) {
         dr_control_forget(p->control, op_id);
         return rc;

@@ -78,17 +78,13 @@ static enum dr_code parse_guards(const char *text, struct op_control *o, struct 
     if (text == NULL || text[0] == '\0') {
         return DR_OK;
     }
-    enum dr_code rc = dr_json_parse("job", text, strlen(text), &j, err);
-    if (rc == DR_OK) {
-        rc = dr_request_parse(j, "job", &request, err);
-    }
-    if (rc == DR_OK) {
-        o->drift = request->drift;
-        o->max_items = request->max_items;
-        o->run_time_ms = (uint64_t)request->run_time_s * DR_SECOND_MS;
-    }
+    DR_TRY(dr_json_parse("job", text, strlen(text), &j, err));
+    DR_TRY(dr_request_parse(j, "job", &request, err));
+    o->drift = request->drift;
+    o->max_items = request->max_items;
+    o->run_time_ms = (uint64_t)request->run_time_s * DR_SECOND_MS;
     dr_request_destroy(request);
-    return rc;
+    return DR_OK;
 }
 
 static uint64_t drift_limit_of(const struct op_control *o)

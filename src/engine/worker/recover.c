@@ -19,10 +19,7 @@ enum dr_code dr_worker_check_mark(struct worker *w, const struct dr_lease *l, st
         return DR_OK;
     }
     DR_TRY(dr_custody_check_mark_of(q, &op, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_queue_op(q, l->op_id, &op, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_op(q, l->op_id, &op, err));
     if (op.wish == DR_WISH_PAUSE) {
         return dr_fail(err, DR_STOPPED, "the operation is paused");
     }

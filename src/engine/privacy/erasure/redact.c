@@ -122,6 +122,17 @@ static enum dr_code redact_op(struct redaction *r, int64_t op_id, dr_wall_ms at,
     return dr_queue_redact(r->queue, op_id, r->words, at, err);
 }
 
+static enum dr_code redact_from(struct redaction *r, int64_t op_id, dr_wall_ms at,
+                                struct dr_err *err)
+{
+    DR_TRY(dr_queue_each_erasure(r->queue, 0, add_final, r, err));
+    while (op_id != 0) {
+        DR_TRY(redact_op(r, op_id, at, err));
+        DR_TRY(dr_queue_next_to_redact(r->queue, op_id, &op_id, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
 {
     const dr_wall_ms at = dr_queue_now(q);
@@ -132,13 +143,7 @@ enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err)
         return DR_OK;
     }
     r.words = json_object();
-    enum dr_code rc = dr_queue_each_erasure(q, 0, add_final, &r, err);
-    while (rc == DR_OK && op_id != 0) {
-        rc = redact_op(&r, op_id, at, err);
-        if (rc == DR_OK) {
-            rc = dr_queue_next_to_redact(q, op_id, &op_id, err);
-        }
-    }
+    const enum dr_code rc = redact_from(&r, op_id, at, err);
     (void)dr_queue_empty_log(q);
     json_decref(r.words);
     erasure_marks_destroy(r.list);

@@ -53,7 +53,8 @@ static bool append_value(void *text, const char *value, size_t bytes)
 /* Whether a line of the conflicts names the item. One without a key stands for many items. */
 static bool is_named(struct erasure_item *item, const json_t *line)
 {
-    struct dr_str own = {0}, listed = {0};
+    DR_AUTO(str) struct dr_str own = {0};
+    DR_AUTO(str) struct dr_str listed = {0};
     const char *column = NULL;
     json_t *value = NULL;
     if (!erasure_place_has_table(line, item->row->table)) {
@@ -64,10 +65,7 @@ static bool is_named(struct erasure_item *item, const json_t *line)
         (void)erasure_item_values(item, column, append_value, &own);
         (void)erasure_json_value(value, append_value, &listed);
     }
-    const bool is_so = strcmp(dr_str_text(&own), dr_str_text(&listed)) == 0;
-    dr_str_fini(&own);
-    dr_str_fini(&listed);
-    return is_so;
+    return strcmp(dr_str_text(&own), dr_str_text(&listed)) == 0;
 }
 
 /* Gives `back` the identities of the record's people among the rows: of those who are back, or
@@ -104,31 +102,29 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
                                 const struct dr_op *part, int64_t restore_id, struct dr_rows *rows,
                                 struct erasure_marks **out, struct dr_err *err)
 {
-    struct erasure_marks *record = NULL, *found = NULL;
+    DR_AUTO(marks) struct erasure_marks *record = NULL;
+    DR_AUTO(marks) struct erasure_marks *found = NULL;
     DR_AUTO(json) json_t *conflicts = json_array();
     const bool is_rollback = restore_id == part->id;
     bool is_nearby = false;
-    enum dr_code rc = erasure_marks_add(q, e, false, &record, err);
-    if (rc != DR_OK || (rc = erasure_marks_add(q, e, false, &found, err)) != DR_OK ||
-        (rc = dr_conflicts_each(q, restore_id, is_rollback ? take_key_conflict : take_conflict,
-                                &conflicts, err)) != DR_OK ||
-        (rc = erasure_marks_aim_at(record, q, part, &is_nearby, err)) != DR_OK) {
-        goto out;
-    }
+    DR_TRY(erasure_marks_add(q, e, false, &record, err));
+    DR_TRY(erasure_marks_add(q, e, false, &found, err));
+    DR_TRY(dr_conflicts_each(q, restore_id, is_rollback ? take_key_conflict : take_conflict,
+                             &conflicts, err));
+    DR_TRY(erasure_marks_aim_at(record, q, part, &is_nearby, err));
     (void)json_object_clear(found->sets);
     (void)json_object_clear(found->bound);
     found->stored.record.op_id = 0; /* so that the other people of the list count as owners */
-    rc = conflicts == NULL ? dr_fail_text(err)
-                           : find_people(record, rows, conflicts, is_rollback, found, err);
-    if (rc == DR_OK && found->added > 0) {
-        rc = e->people == 1 ? erasure_marks_reset(found, err) : erasure_trace_marks(q, found, err);
-        found->next = *out;
-        *out = found;
-        found = NULL;
+    DR_TRY(conflicts == NULL ? dr_fail_text(err)
+                             : find_people(record, rows, conflicts, is_rollback, found, err));
+    if (found->added == 0) {
+        return DR_OK;
     }
-out:
-    erasure_marks_destroy(found);
-    erasure_marks_destroy(record);
+    const enum dr_code rc =
+        e->people == 1 ? erasure_marks_reset(found, err) : erasure_trace_marks(q, found, err);
+    found->next = *out;
+    *out = found;
+    found = NULL;
     return rc;
 }
 
@@ -156,39 +152,35 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
 static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, json_t *sets,
                              bool *is_done_out, struct dr_err *err)
 {
-    struct erasure_marks *m = NULL;
+    DR_AUTO(marks) struct erasure_marks *m = NULL;
     const char *name = NULL;
     json_t *set = NULL;
-    enum dr_code rc = erasure_marks_add(q, e, false, &m, err);
     *is_done_out = true;
-    json_object_foreach(rc == DR_OK ? sets : NULL, name, set)
+    DR_TRY(erasure_marks_add(q, e, false, &m, err));
+    json_object_foreach(sets, name, set)
     {
         const size_t before = json_object_size(json_object_get(m->sets, name));
         erasure_sets_remove(m->sets, name, set);
         *is_done_out &= json_object_size(json_object_get(m->sets, name)) == before;
     }
-    if (!*is_done_out) {
-        rc = erasure_sets_merge(m->shared, sets) ? erasure_marks_store(q, m, e->is_traced, err)
-                                                 : dr_fail_text(err);
+    if (*is_done_out) {
+        return DR_OK;
     }
-    erasure_marks_destroy(m);
-    return rc;
+    return erasure_sets_merge(m->shared, sets) ? erasure_marks_store(q, m, e->is_traced, err)
+                                               : dr_fail_text(err);
 }
 
 enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,
                                 struct dr_rows *restored, struct dr_err *err)
 {
-    struct erasure_marks *back = NULL;
+    DR_AUTO(marks) struct erasure_marks *back = NULL;
     struct dr_erasure e;
     bool is_done = false;
-    enum dr_code rc = dr_queue_erasure(q, part->parent_id, &e, err);
-    if (rc == DR_OK) {
-        rc = mark_people(q, &e, part, restore_id, restored, &back, err);
+    DR_TRY(dr_queue_erasure(q, part->parent_id, &e, err));
+    DR_TRY(mark_people(q, &e, part, restore_id, restored, &back, err));
+    for (int i = 0; back != NULL && !is_done; i++) {
+        DR_TRY(i < TRIES_MAX ? take_off(q, &e, back->sets, &is_done, err)
+                             : dr_fail(err, DR_BUSY, "the record of the erasure keeps changing"));
     }
-    for (int i = 0; rc == DR_OK && back != NULL && !is_done; i++) {
-        rc = i < TRIES_MAX ? take_off(q, &e, back->sets, &is_done, err)
-                           : dr_fail(err, DR_BUSY, "the record of the erasure keeps changing");
-    }
-    erasure_marks_destroy(back);
-    return rc;
+    return DR_OK;
 }

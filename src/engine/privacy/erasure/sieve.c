@@ -70,7 +70,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
  * After a stop or a rollback, a later erasure is more likely a second attempt. */
 static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 {
-    struct erasure_marks *own = NULL;
+    DR_AUTO(marks) struct erasure_marks *own = NULL;
     struct dr_op op;
     const char *name = NULL;
     json_t *set = NULL;
@@ -79,13 +79,12 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
         return DR_OK;
     }
-    enum dr_code rc = erasure_marks_add(s->queue, &s->own, false, &own, err);
+    DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
     DR_AUTO(json) json_t *all = json_object();
-    if (rc == DR_OK &&
-        !(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
-        rc = dr_fail_text(err);
+    if (!(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
+        return dr_fail_text(err);
     }
-    for (struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
+    for (struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         if (m->stored.record.is_closing && erasure_marks_complete(m, own)) {
             continue;
         }
@@ -93,10 +92,11 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         {
             erasure_sets_remove(m->sets, name, set);
         }
-        rc = erasure_sets_merge(m->shared, all) ? DR_OK : dr_fail_text(err);
+        if (!erasure_sets_merge(m->shared, all)) {
+            return dr_fail_text(err);
+        }
     }
-    erasure_marks_destroy(own);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
@@ -114,6 +114,16 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
                          : erasure_marks_aim(s->list, &s->origin, is_any_out, err);
 }
 
+static enum dr_code load_traced_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
+{
+    DR_TRY(load_marks(s, is_any_out, err));
+    if (!*is_any_out || !s->needs_trace) {
+        return DR_OK;
+    }
+    DR_TRY(dr_erasure_trace(s->queue, err));
+    return load_marks(s, is_any_out, err);
+}
+
 /* *out is NULL if no erasure concerns the archive. */
 static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_err *err)
 {
@@ -121,13 +131,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     struct sieve *s = dr_malloc(sizeof *s);
     *out = NULL;
     *s = wanted;
-    enum dr_code rc = load_marks(s, &is_any, err);
-    if (rc == DR_OK && is_any && s->needs_trace) {
-        rc = dr_erasure_trace(s->queue, err);
-    }
-    if (rc == DR_OK && is_any && s->needs_trace) {
-        rc = load_marks(s, &is_any, err);
-    }
+    const enum dr_code rc = load_traced_marks(s, &is_any, err);
     if (rc == DR_OK && is_any) {
         *out = s;
     } else {
@@ -389,14 +393,13 @@ enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct 
     } else {
         wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
     }
-    enum dr_code rc = dr_erasure_check_none_lost(q, err);
-    if (rc == DR_OK) {
-        rc = create(wanted, &s, err);
+    DR_TRY(dr_erasure_check_none_lost(q, err));
+    DR_TRY(create(wanted, &s, err));
+    if (s == NULL) {
+        return DR_OK;
     }
-    if (s != NULL) {
-        rc = learn_files(s, rows, err);
-        dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
-    }
+    const enum dr_code rc = learn_files(s, rows, err);
+    dr_rows_sift(rows, (struct dr_rows_sieve){concerns, rejects, destroy, s});
     return rc;
 }
 
@@ -532,13 +535,25 @@ static enum dr_code learn_files_of_other_steps(struct sieve *s, const struct dr_
     if (dr_rows_table_count(own) != 1 || !dr_rows_is_attached(dr_rows_table_at(own, 0))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_look_open_whole(env->queue, s->op, &rows, err);
-    if (rc == DR_OK) {
-        rc = learn_files(s, rows, err);
-    }
+    DR_TRY(dr_look_open_whole(env->queue, s->op, &rows, err));
+    const enum dr_code rc = learn_files(s, rows, err);
     s->mentioning.count = 0;
     dr_rows_close(rows);
     return rc;
+}
+
+static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, struct dr_rows *rows,
+                              struct dr_choice *out, struct dr_err *err)
+{
+    DR_TRY(learn_files_of_other_steps(s, env, rows, err));
+    dr_rows_name_store(rows, s->op->store_url);
+    s->mentions = json_object();
+    s->fit = env->undo->restore.fit;
+    s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
+    s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
+    list_personal(s, &env->undo->personal);
+    DR_TRY(list_rejected(s, rows, out, err));
+    return report_all(s, env, err);
 }
 
 static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lease *l,
@@ -554,33 +569,20 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
         return DR_OK;
     }
     DR_TRY(dr_erasure_check_none_lost(env->queue, err));
+    DR_TRY(dr_queue_has_erasures(env->queue, &is_any, err));
+    if (!is_any) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_op(env->queue, l->op_id, &op, err));
+    DR_TRY(create((struct sieve){.queue = env->queue,
+                                 .op = &op,
+                                 .origin.at = op.created_at,
+                                 .is_rollback = env->undo->choice == NULL &&
+                                                env->undo->restore.mode == DR_RESTORE_WRITE},
+                  &s, err));
     enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_queue_has_erasures(env->queue, &is_any, err)) != DR_OK || !is_any) {
-        return rc;
-    }
-    rc = dr_queue_op(env->queue, l->op_id, &op, err);
-    if (rc == DR_OK) {
-        rc = create((struct sieve){.queue = env->queue,
-                                   .op = &op,
-                                   .origin.at = op.created_at,
-                                   .is_rollback = env->undo->choice == NULL &&
-                                                  env->undo->restore.mode == DR_RESTORE_WRITE},
-                    &s, err);
-    }
     if (s != NULL && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
-        rc = learn_files_of_other_steps(s, env, rows, err);
-    }
-    if (rc == DR_OK && rows != NULL) {
-        dr_rows_name_store(rows, op.store_url);
-        s->mentions = json_object();
-        s->fit = env->undo->restore.fit;
-        s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
-        s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
-        list_personal(s, &env->undo->personal);
-        rc = list_rejected(s, rows, out, err);
-        if (rc == DR_OK) {
-            rc = report_all(s, env, err);
-        }
+        rc = sift_rows(s, env, rows, out, err);
     }
     json_decref(env->undo->restore.mentions);
     env->undo->restore.mentions = json_incref(s != NULL ? s->mentions : NULL);

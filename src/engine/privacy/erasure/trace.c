@@ -303,10 +303,9 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
 
 static bool is_masked(const struct dr_archived_row *row)
 {
+    DR_AUTO(json)
     json_t *schema = row->schema != NULL ? json_loads(row->schema, JSON_ALLOW_NUL, NULL) : NULL;
-    const bool is_so = json_object_get(schema, "mask") != NULL;
-    json_decref(schema);
-    return is_so;
+    return json_object_get(schema, "mask") != NULL;
 }
 
 /* A row that was masked or rolled back is still live, so it is not taken for another person. */
@@ -400,15 +399,17 @@ enum dr_code erasure_trace_marks(struct dr_queue *q, struct erasure_marks *m, st
 /* A value that turns out to be another's may have led to further ones, so tracing starts again. */
 static enum dr_code follow_all(struct tracing *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = follow_own(t, err)) == DR_OK &&
-           (rc = run_pass(t, PASS_OTHERS, err)) == DR_OK && t->has_added) {
+    for (;;) {
+        DR_TRY(follow_own(t, err));
+        DR_TRY(run_pass(t, PASS_OTHERS, err));
+        if (!t->has_added) {
+            return DR_OK;
+        }
         (void)json_object_clear(t->plain);
-        for (struct erasure_marks *m = t->list; rc == DR_OK && m != NULL; m = m->next) {
+        for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
             DR_TRY(erasure_marks_reset(m, err));
         }
     }
-    return rc;
 }
 
 static enum dr_code trace(struct tracing *t, struct dr_err *err)

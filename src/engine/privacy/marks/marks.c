@@ -298,34 +298,26 @@ static bool can_merge(const struct erasure_marks *a, const struct erasure_marks 
 enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, bool may_merge,
                                struct erasure_marks **list, struct dr_err *err)
 {
-    struct erasure_marks *m = create_marks(e->done_at != 0 ? e->done_at : INT64_MAX);
+    DR_AUTO(marks) struct erasure_marks *m = create_marks(e->done_at != 0 ? e->done_at : INT64_MAX);
     struct erasure_marks *same = may_merge ? *list : NULL;
-    enum dr_code rc = dr_queue_erasure_hashes(q, e->id, &m->stored, err);
-    if (rc == DR_OK) {
-        dr_identity_drop_changing(m->stored.places); /* or no two records would merge */
-    }
+    DR_TRY(dr_queue_erasure_hashes(q, e->id, &m->stored, err));
+    dr_identity_drop_changing(m->stored.places); /* or no two records would merge */
     m->stored.record = *e;
-    if (rc == DR_OK) {
-        rc = unpack_hashes(m, err);
-    }
-    while (rc == DR_OK && same != NULL && !can_merge(same, m)) {
+    DR_TRY(unpack_hashes(m, err));
+    while (same != NULL && !can_merge(same, m)) {
         same = same->next;
     }
-    if (rc == DR_OK && same == NULL) {
+    if (same == NULL) {
         m->next = *list;
         *list = m;
-        return parse_stored(m->stored.places, &m->places, err);
+        m = NULL;
+        return parse_stored((*list)->stored.places, &(*list)->places, err);
     }
-    if (rc == DR_OK) {
-        same->until = m->until > same->until ? m->until : same->until;
-        rc = erasure_sets_merge(same->sets, m->sets) &&
-                     erasure_sets_merge(same->shared, m->shared) &&
-                     erasure_sets_merge(same->bound, m->bound)
-                 ? DR_OK
-                 : dr_fail_text(err);
-    }
-    erasure_marks_destroy(m);
-    return rc;
+    same->until = m->until > same->until ? m->until : same->until;
+    return erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared) &&
+                   erasure_sets_merge(same->bound, m->bound)
+               ? DR_OK
+               : dr_fail_text(err);
 }
 
 enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
@@ -418,13 +410,9 @@ static bool has_place(const json_t *places, const json_t *wanted, json_t *match)
 
 static enum dr_code read_places(struct dr_queue *q, int64_t id, json_t **out, struct dr_err *err)
 {
-    struct dr_erasure_draft d = {0};
-    enum dr_code rc = dr_queue_erasure_hashes(q, id, &d, err);
-    if (rc == DR_OK) {
-        rc = parse_stored(d.places, out, err);
-    }
-    dr_erasure_draft_fini(&d);
-    return rc;
+    DR_AUTO(erasure_draft) struct dr_erasure_draft d = {0};
+    DR_TRY(dr_queue_erasure_hashes(q, id, &d, err));
+    return parse_stored(d.places, out, err);
 }
 
 enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,

@@ -33,6 +33,12 @@ DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasu
                                        bool may_merge, struct erasure_marks **list,
                                        struct dr_err *err);
 void erasure_marks_destroy(struct erasure_marks *list); /* accepts NULL */
+
+static inline void dr_auto_marks(struct erasure_marks **p)
+{
+    erasure_marks_destroy(*p);
+}
+
 /* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
 bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier);
 /* Whether `m` has erased more of a person of the earlier erasure. */

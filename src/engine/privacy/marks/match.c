@@ -484,21 +484,22 @@ bool erasure_item_names_other(struct erasure_item *item, const struct erasure_ma
                               const json_t *place)
 {
     const bool is_combined = json_object_get(place, "together") != NULL;
-    bool is_so = erasure_place_has_table(place, item->row->table);
+    bool names_other = erasure_place_has_table(place, item->row->table);
     const char *path = NULL;
     json_t *template = NULL;
     json_object_foreach(json_object_get(place, "match"), path, template)
     {
         struct attempt a = {.item = item, .marks = list, .template = json_string_value(template)};
         const erasure_take take = is_combined ? take_any : take_stranger;
-        is_so = is_so && a.template != NULL &&
-                erasure_item_values(item, path,
-                                    strchr(a.template, '{') != NULL ? take : take_attempt, &a);
+        names_other = names_other && a.template != NULL &&
+                      erasure_item_values(
+                          item, path, strchr(a.template, '{') != NULL ? take : take_attempt, &a);
     }
-    for (const struct erasure_marks *m = list; is_so && is_combined && m != NULL; m = m->next) {
-        is_so = !erasure_item_fits(item, m, place);
+    for (const struct erasure_marks *m = list; names_other && is_combined && m != NULL;
+         m = m->next) {
+        names_other = !erasure_item_fits(item, m, place);
     }
-    return is_so;
+    return names_other;
 }
 
 /* item->text is the way to `value`, with a dot before each name. What is cleared ends where `path`

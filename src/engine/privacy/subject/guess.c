@@ -283,17 +283,17 @@ bool dr_guess_has_key_name(const json_t *tables, const json_t *table, const json
     if (!dr_guess_is_key(people, name_of(column)) || !is_loose(table, column)) {
         return false;
     }
-    const bool is_so =
+    const bool is_telling =
         !(strcasecmp(name, dr_guess_singular(name, word)) == 0 &&
           dr_outline_has_word(name,
                               "id pk key uuid guid oid rowid code name no nr num number ref slug"));
     size_t keys = 0;
-    for (size_t i = 0; is_so && i < json_array_size(tables); i++) {
+    for (size_t i = 0; is_telling && i < json_array_size(tables); i++) {
         const json_t *other = json_array_get(tables, i);
         keys += other != people && dr_guess_is_key(other, name_of(column)) &&
                 dr_guess_link(other, column) == NULL;
     }
-    return (is_so && keys < 2) || is_copy_of(table, people);
+    return (is_telling && keys < 2) || is_copy_of(table, people);
 }
 
 static bool has_text_ids(const json_t *tables)
@@ -369,14 +369,14 @@ bool dr_guess_is_membership(const json_t *table)
 static bool is_id_of_role(const char *name)
 {
     char form[DR_GUESS_WORD_BYTES];
-    bool is_so = false;
-    for (const char *role = OWNERS HELPERS PEERS "by "; !is_so && *role != '\0';
+    bool is_id = false;
+    for (const char *role = OWNERS HELPERS PEERS "by "; !is_id && *role != '\0';
          role = strchr(role, ' ') + 1) {
         const int length = (int)strcspn(role, " ");
         (void)snprintf(form, sizeof form, "%.*s_id %.*sid", length, role, length, role);
-        is_so = dr_outline_has_word(name, form);
+        is_id = dr_outline_has_word(name, form);
     }
-    return is_so;
+    return is_id;
 }
 
 bool dr_guess_is_loose_role(const json_t *tables, const json_t *table, const json_t *column)

@@ -101,9 +101,6 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
                    ? given
                    : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
     dr_free(record);
-    if (p->store == NULL) {
-        return dr_fail_nomem(r->err);
-    }
     return read_kind(p->url, &p->kind)
                ? DR_OK
                : dr_yaml_fail(r->document, node, "store", r->err,
@@ -291,24 +288,19 @@ static enum dr_code read_place(struct map_reader *r, const json_t *node,
     (void)dr_jr_object(&jr, "options", false, &p->option);
     (void)dr_jr_object(&jr, "children", false, &children);
     read_ownership(&jr, p);
-    enum dr_code rc = finish_object(r, &jr);
-    if (rc == DR_OK && p->option != NULL) {
-        rc = check_options(r, p->option);
+    DR_TRY(finish_object(r, &jr));
+    if (p->option != NULL) {
+        DR_TRY(check_options(r, p->option));
     }
-    if (rc == DR_OK && parent != NULL) {
+    if (parent != NULL) {
         inherit(parent, has_lookup, p);
-    } else if (rc == DR_OK) {
-        rc = read_store(r, node, store, p);
+    } else {
+        DR_TRY(read_store(r, node, store, p));
     }
-    if (rc == DR_OK) {
-        rc = check_table(r, p);
-    }
-    if (rc == DR_OK) {
-        rc = read_action(r, action, p);
-    }
+    DR_TRY(check_table(r, p));
+    DR_TRY(read_action(r, action, p));
     p->only_lists_mentions = p->root != NULL && p->mentions != NULL && p->owners == NULL &&
                              action == NULL && p->mask == NULL;
-    DR_TRY(rc);
     if (p->mask != NULL) {
         DR_TRY(check_mask(r, p->mask));
     }
@@ -352,14 +344,11 @@ static enum dr_code add_places(struct map_reader *r, const json_t *places,
 {
     const char *name;
     json_t *node;
-    enum dr_code rc = DR_OK;
     json_object_foreach((json_t *)places, name, node)
     {
-        if (rc == DR_OK) {
-            rc = add_place(r, places, name, parent);
-        }
+        DR_TRY(add_place(r, places, name, parent));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- order ---- */
@@ -523,14 +512,13 @@ static enum dr_code read_map(struct map_reader *r)
     (void)dr_jr_object(&jr, "stores", false, &r->stores);
     (void)dr_jr_object(&jr, "places", true, &places);
     (void)dr_jr_object(&jr, "not_personal", false, &m->not_personal);
-    enum dr_code rc = finish_object(r, &jr);
+    DR_TRY(finish_object(r, &jr));
     json_object_foreach((json_t *)r->stores, name, url)
     {
-        if (rc == DR_OK && json_string_length(url) == 0) {
-            rc = dr_yaml_fail(r->document, r->stores, name, r->err, "expected a URL");
+        if (json_string_length(url) == 0) {
+            DR_TRY(dr_yaml_fail(r->document, r->stores, name, r->err, "expected a URL"));
         }
     }
-    DR_TRY(rc);
     DR_TRY(check_not_personal(r));
     if (json_object_size(places) == 0) {
         DR_TRY(dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place"));

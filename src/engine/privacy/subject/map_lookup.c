@@ -269,7 +269,6 @@ static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, con
     const json_t *when = json_object_get(node, "when");
     const char *field;
     json_t *value;
-    enum dr_code rc = DR_OK;
     if (json_object_size(fields) == 0 || (when != NULL && !json_is_object(when))) {
         return dr_yaml_fail(l->reader->document, node,
                             json_object_size(fields) == 0 ? "find" : "when", l->reader->err,
@@ -277,17 +276,13 @@ static enum dr_code read_fields(struct lookup_reader *l, const json_t *node, con
     }
     json_object_foreach((json_t *)fields, field, value)
     {
-        if (rc == DR_OK) {
-            rc = read_term(l, fields, field, value);
-        }
+        DR_TRY(read_term(l, fields, field, value));
     }
     json_object_foreach((json_t *)when, field, value)
     {
-        if (rc == DR_OK) {
-            rc = read_constant(l, when, field);
-        }
+        DR_TRY(read_constant(l, when, field));
     }
-    return rc;
+    return DR_OK;
 }
 
 static size_t count_choices(const json_t *when)

@@ -93,24 +93,21 @@ static enum dr_code read_object(const struct people *p, const json_t *given)
 {
     const char *name;
     json_t *value, *person = NULL;
-    enum dr_code rc = json_object_size(given) > 0
-                          ? add_person(p, &person)
-                          : refuse_with_names(p, "each person needs one of the map's identities");
+    DR_TRY(json_object_size(given) > 0
+               ? add_person(p, &person)
+               : refuse_with_names(p, "each person needs one of the map's identities"));
     json_object_foreach((json_t *)given, name, value)
     {
         DR_AUTO(json)
         json_t *text = json_is_integer(value)
                            ? json_sprintf("%" JSON_INTEGER_FORMAT, json_integer_value(value))
                            : json_incref(value);
-        if (rc == DR_OK) {
-            rc =
-                identity_index(p->map, name) == NOT_THERE
-                    ? refuse_with_names(p, "a person is named by an identity that the map lacks; "
-                                           "it has")
-                    : set_value(p, json_array_size(p->list), person, name, json_string_value(text));
-        }
+        DR_TRY(identity_index(p->map, name) == NOT_THERE
+                   ? refuse_with_names(p, "a person is named by an identity that the map lacks; "
+                                          "it has")
+                   : set_value(p, json_array_size(p->list), person, name, json_string_value(text)));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- files ---- */
@@ -317,16 +314,18 @@ enum dr_code dr_subject_people_given(const json_t *words, const char *path, json
             err, DR_USAGE,
             "name a person, as in email=ann@example.com, or else give --people-from FILE");
     }
-    enum dr_code rc = path != NULL ? dr_draft_load_list(path, &text, err) : DR_OK;
+    if (path != NULL) {
+        DR_TRY(dr_draft_load_list(path, &text, err));
+    }
     DR_AUTO(json)
     json_t *people = path == NULL ? json_array() : text != NULL ? dr_csv_text_json(text) : NULL;
-    if (rc == DR_OK && people == NULL) {
-        rc = dr_fail_text(err);
+    if (people == NULL) {
+        return dr_fail_text(err);
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = add_word(json_string_value(json_is_string(words) ? words : json_array_get(words, i)),
-                      people, err);
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(add_word(json_string_value(json_is_string(words) ? words : json_array_get(words, i)),
+                        people, err));
     }
-    *out = rc == DR_OK ? json_incref(people) : NULL;
-    return rc;
+    *out = json_incref(people);
+    return DR_OK;
 }

@@ -5,26 +5,24 @@
 #include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
 
+static void fill_segment(struct queue_statement *st, void *row)
+{
+    *(struct dr_queue_segment *)row =
+        (struct dr_queue_segment){.step_id = dr_q_number(st, 0),
+                                  .bytes = (uint64_t)dr_q_number(st, 1),
+                                  .frames = (uint64_t)dr_q_number(st, 2),
+                                  .was_leased = dr_q_number(st, 3) != 0};
+}
+
 enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
                                struct dr_queue_segment *segment, uint32_t max, uint32_t *count_out,
                                struct dr_err *err)
 {
     static const char sql[] = "SELECT id, archive_bytes, archive_frames, lease_token>0 FROM steps "
                               "WHERE " QUEUE_STEPS_OF_1_AFTER_2 " ORDER BY id LIMIT ?3";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, after, (int64_t)max);
-    while (rc == DR_OK && (rc = dr_q_step(st, &has_row, err)) == DR_OK && has_row) {
-        segment[(*count_out)++] = (struct dr_queue_segment){.step_id = dr_q_number(st, 0),
-                                                            .bytes = (uint64_t)dr_q_number(st, 1),
-                                                            .frames = (uint64_t)dr_q_number(st, 2),
-                                                            .was_leased = dr_q_number(st, 3) != 0};
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r,
+                     (struct queue_page){fill_segment, segment, sizeof *segment, max, count_out},
+                     err, sql, "iii", op_id, after, (int64_t)max);
 }
 
 static json_t *step_json(struct queue_statement *st)
@@ -45,6 +43,11 @@ static json_t *step_json(struct queue_statement *st)
     return j;
 }
 
+static void take_step(struct queue_statement *st, void *list)
+{
+    dr_json_push(list, step_json(st));
+}
+
 enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, bool wants_ranges,
                                  json_t **out, struct dr_err *err)
 {
@@ -53,18 +56,10 @@ enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op, boo
         " rollback_query FROM steps WHERE " QUEUE_STEPS_OF_1
         " AND (kind IN ({kind_erase},{kind_verify})) = (?3=1) AND rollback_query IS NOT NULL ORDER "
         "BY id";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
     *out = json_array();
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op->id, op->origin.step_shift,
-                                (int64_t)wants_ranges);
-    while (rc == DR_OK && (rc = dr_q_step(st, &has_row, err)) == DR_OK && has_row) {
-        dr_json_push(out, step_json(st));
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    DR_TRY(dr_q_each(&q->r, take_step, out, err, sql, "iii", op->id, op->origin.step_shift,
+                     (int64_t)wants_ranges));
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static void take_key(struct queue_statement *st, void *out)

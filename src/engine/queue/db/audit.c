@@ -72,31 +72,23 @@ enum dr_code dr_queue_count_events(struct dr_queue *q, int64_t op_id,
     return rc;
 }
 
+static void fill_audit(struct queue_statement *st, void *row)
+{
+    struct dr_audit *r = row;
+    r->id = dr_q_number(st, 0);
+    r->op_id = dr_q_number(st, 1);
+    r->at = dr_q_number(st, 2);
+    dr_copy_text(r->by, sizeof r->by, dr_q_text(st, 3));
+    dr_copy_text(r->what, sizeof r->what, dr_q_text(st, 4));
+}
+
 enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, struct dr_audit *a,
                              uint32_t max, uint32_t *count_out, struct dr_err *err)
 {
     static const char sql[] = "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND"
                               " (?2=0 OR op_id=?2) ORDER BY id LIMIT ?3";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", after, op_id, (int64_t)max);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct dr_audit *r = &a[(*count_out)++];
-        r->id = dr_q_number(st, 0);
-        r->op_id = dr_q_number(st, 1);
-        r->at = dr_q_number(st, 2);
-        dr_copy_text(r->by, sizeof r->by, dr_q_text(st, 3));
-        dr_copy_text(r->what, sizeof r->what, dr_q_text(st, 4));
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_audit, a, sizeof *a, max, count_out}, err, sql,
+                     "iii", after, op_id, (int64_t)max);
 }
 
 enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,

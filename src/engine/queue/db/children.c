@@ -72,13 +72,13 @@ enum dr_code dr_q_wake_for_child(struct dr_queue *q, int64_t parent_id, int64_t 
     char condition[CONDITION_BYTES];
     int64_t ended_at = 0;
     uint64_t moved = 0;
-    enum dr_code rc = dr_q_int(&q->w, &ended_at, 0, err, ended, "ii", parent_id, step_id);
+    DR_TRY(dr_q_int(&q->w, &ended_at, 0, err, ended, "ii", parent_id, step_id));
     (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, step_id);
-    for (int is_undo = 0; rc == DR_OK && ended_at > 0 && is_undo <= 1; is_undo++) {
+    for (int is_undo = 0; ended_at > 0 && is_undo <= 1; is_undo++) {
         DR_TRY(dr_q_move_all(q, parent_id, DR_S_WAITING, DR_ON_WAKE, is_undo != 0, condition,
                              &moved, err));
     }
-    return rc == DR_OK && moved > 0 ? dr_q_recount(q, parent_id, err) : rc;
+    return moved > 0 ? dr_q_recount(q, parent_id, err) : DR_OK;
 }
 
 enum dr_code dr_q_share_expiry(struct dr_queue *q, int64_t parent_id, struct dr_err *err)

@@ -355,21 +355,15 @@ static enum dr_code run_child_rollback(struct dr_queue *q, struct queue_job *job
     char by[DR_NAME_BYTES];
     int64_t wish = 0;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err);
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->w, &wish, 0, err, parent_wish, "i", op->parent_id);
+    DR_TRY(dr_q_read_op(&q->w, *(int64_t *)job->arg, op, err));
+    DR_TRY(dr_q_int(&q->w, &wish, 0, err, parent_wish, "i", op->parent_id));
+    if (wish != DR_WISH_ROLLBACK) {
+        return dr_fail(err, DR_STOPPED, "the rollback is not meant to be running");
     }
-    if (rc == DR_OK && wish != DR_WISH_ROLLBACK) {
-        rc = dr_fail(err, DR_STOPPED, "the rollback is not meant to be running");
-    }
-    if (rc == DR_OK) {
-        (void)snprintf(by, sizeof by, "operation %" PRId64, op->parent_id);
-        rc = ask_rollback(q, op, &(struct dr_rollback_wish){.by = by}, err);
-    }
-    if (rc == DR_REFUSED && op->status == DR_O_ROLLED_BACK) { /* no other round is possible */
-        rc = DR_OK;
-    }
-    return rc;
+    (void)snprintf(by, sizeof by, "operation %" PRId64, op->parent_id);
+    const enum dr_code rc = ask_rollback(q, op, &(struct dr_rollback_wish){.by = by}, err);
+    /* If it is rolled back, no other round is possible. */
+    return rc == DR_REFUSED && op->status == DR_O_ROLLED_BACK ? DR_OK : rc;
 }
 
 enum dr_code dr_queue_roll_back_child(struct dr_queue *q, int64_t child_id, struct dr_err *err)
@@ -412,16 +406,14 @@ static enum dr_code run_tune(struct dr_queue *q, struct queue_job *job, struct d
     const struct tune_work *w = job->arg;
     char what[DR_REASON_BYTES];
     uint64_t changed = 0;
-    enum dr_code rc = dr_q_change(&q->w, &changed, err, set, "iiii", w->priority, w->per_node,
-                                  w->lanes, w->op_id);
-    if (rc == DR_OK && changed == 0) {
+    DR_TRY(dr_q_change(&q->w, &changed, err, set, "iiii", w->priority, w->per_node, w->lanes,
+                       w->op_id));
+    if (changed == 0) {
         return dr_fail(err, DR_NOT_FOUND, "there is no operation %" PRId64, w->op_id);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, texts, "si", w->tuning_json, w->op_id);
-    }
+    DR_TRY(dr_q_run(&q->w, err, texts, "si", w->tuning_json, w->op_id));
     (void)snprintf(what, sizeof what, "tune: %s", w->tuning_json);
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, w->by, what, err) : rc;
+    return dr_q_audit(q, w->op_id, w->by, what, err);
 }
 
 enum dr_code dr_queue_tune(struct dr_queue *q, int64_t op_id, const char *tuning_json,

@@ -71,14 +71,14 @@ enum dr_code dr_queue_erasure(struct dr_queue *q, int64_t op_id, struct dr_erasu
     static const char sql[] =
         "SELECT " ERASURE_COLUMNS " FROM erasures WHERE op_id=? AND op_id>0 LIMIT 1";
     struct page page = {0};
-    enum dr_code rc = dr_q_each(&q->r, take_record, &page, err, sql, "i", op_id);
-    if (rc == DR_OK && page.count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "operation %" PRId64 " is not an erasure; drover subject list shows them",
-                     op_id);
-    }
+    DR_TRY(dr_q_each(&q->r, take_record, &page, err, sql, "i", op_id));
     *out = page.at[0];
-    return rc == DR_OK ? follow_operation(q, out, err) : rc;
+    if (page.count == 0) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "operation %" PRId64 " is not an erasure; drover subject list shows them",
+                       op_id);
+    }
+    return follow_operation(q, out, err);
 }
 
 enum dr_code dr_queue_has_erasures(struct dr_queue *q, bool *has_out, struct dr_err *err)

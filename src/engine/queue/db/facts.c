@@ -5,8 +5,9 @@
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 
-static void fill_fact(struct queue_statement *st, struct dr_step_fact *f)
+static void fill_fact(struct queue_statement *st, void *row)
 {
+    struct dr_step_fact *f = row;
     *f = (struct dr_step_fact){.id = dr_q_number(st, 0)};
     f->kind = (enum dr_step_kind)dr_q_number(st, 1);
     f->status = (enum dr_step_status)dr_q_number(st, 2);
@@ -31,19 +32,6 @@ enum dr_code dr_queue_facts(struct dr_queue *q, int64_t op_id, int64_t after,
         " node, title, last_error, CASE WHEN json_valid(query) THEN json_extract(query,"
         " '$.range.collection') END FROM steps WHERE " QUEUE_STEPS_OF_1_AFTER_2
         " AND kind IN ({kind_erase},{kind_verify}) ORDER BY id LIMIT ?3";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, after, (int64_t)max);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        fill_fact(st, &fact[(*count_out)++]);
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_fact, fact, sizeof *fact, max, count_out}, err,
+                     sql, "iii", op_id, after, (int64_t)max);
 }

@@ -38,28 +38,27 @@ struct held {
     int64_t done, undone, conflicts, misfits, damaged;
 };
 
+static void take_held(struct queue_statement *st, void *arg)
+{
+    struct held *h = arg;
+    h->is_held = true;
+    h->stage = (uint32_t)dr_q_number(st, 0);
+    h->done = dr_q_number(st, 1);
+    h->undone = dr_q_number(st, 2);
+    h->conflicts = dr_q_number(st, 3);
+    h->misfits = dr_q_number(st, 4);
+    h->damaged = dr_q_number(st, 5);
+}
+
 static enum dr_code look_up(struct dr_queue *q, const struct mark_work *w, struct held *h,
                             struct dr_err *err)
 {
     static const char sql[] =
         "SELECT stage, done, undone, conflicts, misfits, damaged FROM steps s WHERE id=? AND"
         " status={leased} AND lease_token=? AND (SELECT owner FROM operations WHERE id=s.op_id)=?";
-    struct queue_statement *st = NULL;
-    enum dr_code rc =
-        dr_q_bind(&q->w, &st, err, sql, "iii", w->step_id, (int64_t)w->token, (int64_t)q->owner);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &h->is_held, err);
-    }
-    if (rc == DR_OK && h->is_held) {
-        h->stage = (uint32_t)dr_q_number(st, 0);
-        h->done = dr_q_number(st, 1);
-        h->undone = dr_q_number(st, 2);
-        h->conflicts = dr_q_number(st, 3);
-        h->misfits = dr_q_number(st, 4);
-        h->damaged = dr_q_number(st, 5);
-    }
-    dr_q_reset(st);
-    DR_TRY(rc);
+    h->is_held = false;
+    DR_TRY(dr_q_each(&q->w, take_held, h, err, sql, "iii", w->step_id, (int64_t)w->token,
+                     (int64_t)q->owner));
     if (!h->is_held) {
         return dr_fail(err, DR_LOST, "step %" PRId64 " is no longer leased to this worker",
                        w->step_id);
@@ -370,31 +369,15 @@ struct sweep_row {
     enum dr_wish wish;
 };
 
-static enum dr_code find_due(struct dr_queue *q, dr_wall_ms now, struct sweep_row *row,
-                             unsigned *count_out, struct dr_err *err)
+static void fill_due(struct queue_statement *st, void *row)
 {
-    static const char sql[] =
-        "SELECT s.id, op_id, status, is_undo, stage, " QUEUE_WISH_TO_FOLLOW("s.id") DUE_STEPS
-        " LIMIT 256";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, sql, "ii", now, (int64_t)q->owner);
-    while (rc == DR_OK && *count_out < SWEEP_MAX) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct sweep_row *r = &row[(*count_out)++];
-        r->id = dr_q_number(st, 0);
-        r->op_id = dr_q_number(st, 1);
-        r->status = (enum dr_step_status)dr_q_number(st, 2);
-        r->is_undo = dr_q_number(st, 3) != 0;
-        r->stage = (uint32_t)dr_q_number(st, 4);
-        r->wish = (enum dr_wish)dr_q_number(st, 5);
-    }
-    dr_q_reset(st);
-    return rc;
+    struct sweep_row *r = row;
+    r->id = dr_q_number(st, 0);
+    r->op_id = dr_q_number(st, 1);
+    r->status = (enum dr_step_status)dr_q_number(st, 2);
+    r->is_undo = dr_q_number(st, 3) != 0;
+    r->stage = (uint32_t)dr_q_number(st, 4);
+    r->wish = (enum dr_wish)dr_q_number(st, 5);
 }
 
 static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_wall_ms now,
@@ -423,19 +406,22 @@ static enum dr_code sweep_one(struct dr_queue *q, const struct sweep_row *r, dr_
 
 static enum dr_code run_sweep(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
+    static const char sql[] =
+        "SELECT s.id, op_id, status, is_undo, stage, " QUEUE_WISH_TO_FOLLOW("s.id") DUE_STEPS
+        " LIMIT 256";
     uint64_t *moved = job->arg;
     DR_AUTO(free) struct sweep_row *row = dr_malloc(SWEEP_MAX * sizeof *row);
-    unsigned count = 0;
+    uint32_t count = 0;
     dr_wall_ms now = dr_queue_now(q);
-    enum dr_code rc = find_due(q, now, row, &count, err);
-    for (unsigned i = 0; rc == DR_OK && i < count; i++) {
-        rc = sweep_one(q, &row[i], now, err);
-        if (rc == DR_OK) {
-            rc = dr_q_note_end(q, row[i].op_id, err);
-        }
+    *moved = 0;
+    DR_TRY(dr_q_page(&q->w, (struct queue_page){fill_due, row, sizeof *row, SWEEP_MAX, &count}, err,
+                     sql, "ii", now, (int64_t)q->owner));
+    for (unsigned i = 0; i < count; i++) {
+        DR_TRY(sweep_one(q, &row[i], now, err));
+        DR_TRY(dr_q_note_end(q, row[i].op_id, err));
     }
-    *moved = rc == DR_OK ? count : 0;
-    return rc;
+    *moved = count;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, struct dr_err *err)

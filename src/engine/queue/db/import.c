@@ -81,12 +81,10 @@ static enum dr_code choose_shift(struct dr_queue *q, struct import_work *w, stru
         " EXISTS(SELECT 1 FROM removals WHERE first_id<=?2 AND upto_id>?1)";
     int64_t is_used = 0;
     int64_t last_id = 0;
-    enum dr_code rc = dr_q_int(&q->w, &is_used, 0, err, used, "ii", w->first, w->last);
-    if (rc == DR_OK) {
-        rc = dr_q_last_id(q, "steps", &last_id, err);
-    }
+    DR_TRY(dr_q_int(&q->w, &is_used, 0, err, used, "ii", w->first, w->last));
+    DR_TRY(dr_q_last_id(q, "steps", &last_id, err));
     w->shift = is_used != 0 || w->last > kept_step_id_max ? last_id + 1 - w->first : 0;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_step_status status_of(const struct dr_past_op *op, const struct dr_past_step *s)

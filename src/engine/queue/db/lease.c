@@ -171,8 +171,10 @@ enum dr_code dr_queue_add_cleanup(struct dr_queue *q, const struct dr_lease *l, 
     return dr_q_commit(q, run_add_cleanup, &with_cleanup, err);
 }
 
-static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const struct active_op *op,
-                              int64_t step_id, struct dr_err *err)
+/* The caller releases *l after a failure. */
+static enum dr_code write_lease(struct dr_queue *q, const struct lease_work *w,
+                                const struct active_op *op, int64_t step_id, struct dr_lease *l,
+                                struct dr_err *err)
 {
     static const char take[] =
         "UPDATE steps SET status={leased}, lease_token=?, lease_owner=?, lease_until=?, touched=1,"
@@ -182,35 +184,34 @@ static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const st
     /* Later than every other turn, also if the clock was set back. */
     static const char turn[] = "UPDATE policy_runs SET seen_at=greatest(?, (SELECT max(seen_at)+1"
                                " FROM policy_runs WHERE ended_at=0 AND op_id<>0)) WHERE id=?";
-    struct dr_lease *l = &w->lease[w->count];
     enum dr_step_status from = DR_S_CREATED;
     enum dr_step_status to = DR_S_LEASED;
     uint32_t stage = 0;
     int64_t until = w->now + w->rules->lease_ms;
-    *l = (struct dr_lease){0}; /* the caller's may hold anything, and fini frees on failure */
-    enum dr_code rc = load_step(&q->w, op, step_id, l, &from, &stage, err);
+    DR_TRY(load_step(&q->w, op, step_id, l, &from, &stage, err));
     l->token = l->token > (uint64_t)q->token_floor ? l->token : (uint64_t)q->token_floor;
-    if (rc == DR_OK && !dr_step_move(from, DR_ON_LEASE, l->is_undo, &to)) {
-        rc = dr_fail(err, DR_INTERNAL, "step %" PRId64 " is %s and cannot be leased", step_id,
-                     dr_step_status_name(from));
+    if (!dr_step_move(from, DR_ON_LEASE, l->is_undo, &to)) {
+        return dr_fail(err, DR_INTERNAL, "step %" PRId64 " is %s and cannot be leased", step_id,
+                       dr_step_status_name(from));
     }
-    if (rc == DR_OK) {
-        /* next_attempt_at carries the lease's end, so that the sweep's index finds it. */
-        rc = dr_q_run(&q->w, err, take, "isiiii", (int64_t)l->token, w->rules->worker, until, until,
-                      w->now, step_id);
+    /* next_attempt_at carries the lease's end, so that the sweep's index finds it. */
+    DR_TRY(dr_q_run(&q->w, err, take, "isiiii", (int64_t)l->token, w->rules->worker, until, until,
+                    w->now, step_id));
+    DR_TRY(dr_q_count_move(q, op->id, stage, from, l->is_undo, to, l->is_undo, err));
+    DR_TRY(record_cleanup(q, l, err));
+    DR_TRY(dr_q_run(&q->w, err, start, "ii", w->now, op->id));
+    if (op->run_id != 0) {
+        DR_TRY(dr_q_run(&q->w, err, turn, "ii", w->now, op->run_id));
     }
-    if (rc == DR_OK) {
-        rc = dr_q_count_move(q, op->id, stage, from, l->is_undo, to, l->is_undo, err);
-    }
-    if (rc == DR_OK) {
-        rc = record_cleanup(q, l, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, start, "ii", w->now, op->id);
-    }
-    if (rc == DR_OK && op->run_id != 0) {
-        rc = dr_q_run(&q->w, err, turn, "ii", w->now, op->run_id);
-    }
+    return DR_OK;
+}
+
+static enum dr_code take_step(struct dr_queue *q, struct lease_work *w, const struct active_op *op,
+                              int64_t step_id, struct dr_err *err)
+{
+    struct dr_lease *l = &w->lease[w->count];
+    *l = (struct dr_lease){0}; /* the caller's may hold anything, and fini frees on failure */
+    const enum dr_code rc = write_lease(q, w, op, step_id, l, err);
     if (rc != DR_OK) {
         dr_lease_fini(l);
         return rc;
@@ -332,33 +333,26 @@ static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, stru
     return rc;
 }
 
+static void fill_active(struct queue_statement *st, void *row)
+{
+    struct active_op *o = row;
+    o->id = dr_q_number(st, 0);
+    o->is_undo = dr_q_number(st, 1) == DR_WISH_ROLLBACK;
+    o->priority = (int32_t)dr_q_number(st, 2);
+    o->per_node = dr_q_number(st, 3);
+    dr_copy_text(o->store_url, sizeof o->store_url, dr_q_text(st, 4));
+    int64_t lanes = dr_q_number(st, 5);
+    o->give_up_s = dr_q_number(st, 7);
+    o->is_store_busy = dr_q_number(st, 8) != 0;
+    o->run_id = dr_q_number(st, 9);
+    o->room = lanes > 0 ? lanes - dr_q_number(st, 6) : INT64_MAX;
+}
+
 static enum dr_code find_active(struct dr_queue *q, int64_t only_op, unsigned skip,
                                 struct active_op *op, unsigned *count_out, struct dr_err *err)
 {
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    enum dr_code rc = dr_q_bind(&q->w, &st, err, active_operations_sql, "iii", (int64_t)q->owner,
-                                (int64_t)skip, only_op);
-    while (rc == DR_OK && *count_out < ACTIVE_MAX) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct active_op *o = &op[(*count_out)++];
-        o->id = dr_q_number(st, 0);
-        o->is_undo = dr_q_number(st, 1) == DR_WISH_ROLLBACK;
-        o->priority = (int32_t)dr_q_number(st, 2);
-        o->per_node = dr_q_number(st, 3);
-        dr_copy_text(o->store_url, sizeof o->store_url, dr_q_text(st, 4));
-        int64_t lanes = dr_q_number(st, 5);
-        o->give_up_s = dr_q_number(st, 7);
-        o->is_store_busy = dr_q_number(st, 8) != 0;
-        o->run_id = dr_q_number(st, 9);
-        o->room = lanes > 0 ? lanes - dr_q_number(st, 6) : INT64_MAX;
-    }
-    dr_q_reset(st);
-    return rc;
+    return dr_q_page(&q->w, (struct queue_page){fill_active, op, sizeof *op, ACTIVE_MAX, count_out},
+                     err, active_operations_sql, "iii", (int64_t)q->owner, (int64_t)skip, only_op);
 }
 
 static void drop_leases(struct lease_work *w)

@@ -43,10 +43,7 @@ static enum dr_code run_add(struct dr_queue *q, struct queue_job *job, struct dr
     if (changed == 0) {
         return dr_fail(err, DR_EXISTS, "legal hold %s exists already", r->name);
     }
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = note_leases(q, r, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(note_leases(q, r, err));
     return dr_q_audit(q, 0, r->added_by, w->line, err);
 }
 

@@ -87,12 +87,9 @@ static enum dr_code note_loss(struct dr_queue *q, const struct dr_mark *found,
                    "; lost erasures: %" PRId64,
                    found->last_operation, erasures);
     DR_TRY(dr_q_audit(q, 0, DR_BY_GUARD, line, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_q_note_id(q, "operations", found->last_operation, err)) != DR_OK ||
-        (rc = raise_fact(q, DR_FACT_REACHED, found->last_operation, err)) != DR_OK ||
-        (rc = raise_fact(q, DR_FACT_LOST_ERASURES, erasures, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_q_note_id(q, "operations", found->last_operation, err));
+    DR_TRY(raise_fact(q, DR_FACT_REACHED, found->last_operation, err));
+    DR_TRY(raise_fact(q, DR_FACT_LOST_ERASURES, erasures, err));
     return dr_queue_is_shared(q) ? dr_q_run(&q->w, err, "UPDATE election SET is_adoption_due=1", "")
                                  : DR_OK;
 }
@@ -113,16 +110,17 @@ static enum dr_code note_home(struct dr_queue *q, bool is_copy, struct dr_err *e
     static const char other[] = "SELECT count(*) FROM policy_facts WHERE name='home' AND value<>?";
     char text[PATH_MAX] = "";
     int64_t hash = 0, is_elsewhere = 0;
-    enum dr_code rc = dr_queue_is_shared(q) ? dr_q_int(&q->w, &hash, 0, err, server, "") : DR_OK;
+    if (dr_queue_is_shared(q)) {
+        DR_TRY(dr_q_int(&q->w, &hash, 0, err, server, ""));
+    }
     if (!dr_queue_is_shared(q) && realpath(q->db_path, text) != NULL) {
         (void)gethostname(text + strlen(text), sizeof text - strlen(text) - 1);
         hash = (int64_t)(dr_fnv1a(DR_FNV_START, text, strlen(text)) >> 1);
     }
     (void)snprintf(text, sizeof text, "%" PRId64, hash);
-    if (rc != DR_OK ||
-        (is_copy && ((rc = dr_q_int(&q->w, &is_elsewhere, 0, err, other, "s", text)) != DR_OK ||
-                     (rc = raise_fact(q, DR_FACT_IS_COPY, is_elsewhere, err)) != DR_OK))) {
-        return rc;
+    if (is_copy) {
+        DR_TRY(dr_q_int(&q->w, &is_elsewhere, 0, err, other, "s", text));
+        DR_TRY(raise_fact(q, DR_FACT_IS_COPY, is_elsewhere, err));
     }
     return set_fact(q, "home", text, err);
 }
@@ -131,10 +129,7 @@ static enum dr_code note_restore(struct dr_queue *q, struct dr_err *err)
 {
     char now[DR_NAME_BYTES];
     DR_TRY(pause_all(q, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = raise_fact(q, DR_FACT_LOST_ERASURES, 0, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(raise_fact(q, DR_FACT_LOST_ERASURES, 0, err));
     (void)snprintf(now, sizeof now, "%" PRId64, dr_queue_now(q));
     return set_fact(q, DR_FACT_RESTORED_AT, now, err);
 }
@@ -152,11 +147,10 @@ static enum dr_code run_notice(struct dr_queue *q, struct queue_job *job, struct
         ") ON CONFLICT(name) DO UPDATE SET value=excluded.value";
     int64_t table = 0;
     DR_TRY(dr_q_int(&q->w, &table, TABLE_UNKNOWN, err, compare_table, "s", q->schema));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (table == TABLE_OTHER && (rc = note_restore(q, err)) != DR_OK) ||
-        (rc = note_home(q, table == TABLE_OTHER, err)) != DR_OK) {
-        return rc;
+    if (table == TABLE_OTHER) {
+        DR_TRY(note_restore(q, err));
     }
+    DR_TRY(note_home(q, table == TABLE_OTHER, err));
     return dr_q_run(&q->w, err, record, "s", q->schema);
 }
 
@@ -179,17 +173,17 @@ static enum dr_code run_advance(struct dr_queue *q, struct queue_job *job, struc
     struct advance_work *w = job->arg;
     DR_TRY(read_mark(&q->w, w->name, &w->own, err));
     const bool is_older = w->found.generation > w->own.generation;
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (is_older && (rc = note_loss(q, &w->found, &w->own, err)) != DR_OK)) {
-        return rc;
+    if (is_older) {
+        DR_TRY(note_loss(q, &w->found, &w->own, err));
     }
-    if ((dr_mark_shows_restore(&w->found, &w->own) && (rc = note_restore(q, err)) != DR_OK) ||
-        (rc = note_home(q, w->found.is_copy, err)) != DR_OK) {
-        return rc;
+    if (dr_mark_shows_restore(&w->found, &w->own)) {
+        DR_TRY(note_restore(q, err));
     }
-    rc = raise_fact(q, w->name,
-                    is_older ? w->found.generation + w->found.is_copy : w->own.generation + 1, err);
-    return rc == DR_OK ? read_mark(&q->w, w->name, &w->own, err) : rc;
+    DR_TRY(note_home(q, w->found.is_copy, err));
+    DR_TRY(raise_fact(q, w->name,
+                      is_older ? w->found.generation + w->found.is_copy : w->own.generation + 1,
+                      err));
+    return read_mark(&q->w, w->name, &w->own, err);
 }
 
 enum dr_code dr_queue_advance_mark(struct dr_queue *q, const char *name, struct dr_mark *mark,
@@ -206,12 +200,10 @@ static enum dr_code run_accept(struct dr_queue *q, struct queue_job *job, struct
     int64_t count = 0;
     DR_TRY(dr_q_int(&q->w, &count, 0, err, "SELECT count(*) FROM policy_facts WHERE name=?", "s",
                     DR_FACT_LOST_ERASURES));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || count == 0 ||
-        (rc = dr_q_audit(q, 0, *(const char **)job->arg, "accepted the restored state", err)) !=
-            DR_OK) {
-        return rc;
+    if (count == 0) {
+        return DR_OK;
     }
+    DR_TRY(dr_q_audit(q, 0, *(const char **)job->arg, "accepted the restored state", err));
     return dr_q_run(&q->w, err, "DELETE FROM policy_facts WHERE name IN (?, ?, ?)", "sss",
                     DR_FACT_REACHED, DR_FACT_LOST_ERASURES, DR_FACT_IS_COPY);
 }

@@ -36,35 +36,28 @@ void dr_queue_heartbeat(struct dr_queue *q, const char *worker, bool is_ending)
     dr_q_post(q, &w->job);
 }
 
+static void fill_heartbeat(struct queue_statement *st, void *row)
+{
+    struct dr_heartbeat *one = row;
+    *one = (struct dr_heartbeat){.started_at = dr_q_number(st, 1),
+                                 .seen_at = dr_q_number(st, 2),
+                                 .is_ended = dr_q_number(st, 3) != 0};
+    dr_copy_text(one->worker, sizeof one->worker, dr_q_text(st, 0));
+}
+
 enum dr_code dr_queue_heartbeats(struct dr_queue *q, struct dr_heartbeat *h, uint32_t max,
                                  uint32_t *count_out, struct dr_err *err)
 {
     static const char sql[] =
         "SELECT worker, started_at, seen_at, is_ended FROM heartbeats ORDER BY"
         " seen_at DESC LIMIT ?";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", (int64_t)max);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct dr_heartbeat *one = &h[(*count_out)++];
-        *one = (struct dr_heartbeat){.started_at = dr_q_number(st, 1),
-                                     .seen_at = dr_q_number(st, 2),
-                                     .is_ended = dr_q_number(st, 3) != 0};
-        dr_copy_text(one->worker, sizeof one->worker, dr_q_text(st, 0));
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_heartbeat, h, sizeof *h, max, count_out}, err,
+                     sql, "i", (int64_t)max);
 }
 
-static void add_op(struct queue_statement *st, struct dr_queue_facts *out)
+static void add_op(struct queue_statement *st, void *arg)
 {
+    struct dr_queue_facts *out = arg;
     uint64_t n[DR_S_COUNT];
     enum dr_wish wish = (enum dr_wish)dr_q_number(st, 0);
     for (int i = 0; i < DR_S_COUNT; i++) {
@@ -104,26 +97,10 @@ static void add_op(struct queue_statement *st, struct dr_queue_facts *out)
     }
 }
 
-static enum dr_code read_ops(struct dr_queue *q, struct dr_queue_facts *out, struct dr_err *err)
-{
-    static const char sql[] = "SELECT wish, " QUEUE_COUNTS " FROM operations WHERE ended_at=0";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "");
-    while (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        add_op(st, out);
-    }
-    dr_q_reset(st);
-    return rc;
-}
-
 enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms since,
                               struct dr_queue_facts *out, struct dr_err *err)
 {
+    static const char ops[] = "SELECT wish, " QUEUE_COUNTS " FROM operations WHERE ended_at=0";
     static const char failed[] = "SELECT count(DISTINCT op_id) FROM failures WHERE at>?";
     static const char runs[] = "SELECT count(*) FROM rollbacks WHERE started_at>=?";
     static const char blocked[] =
@@ -138,28 +115,16 @@ enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wall_ms sin
         " o.ended_at>0 AND c.tries>=3";
     int64_t n[5] = {0};
     *out = (struct dr_queue_facts){0};
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = read_ops(q, out, err);
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &n[0], 0, err, failed, "i", now - HOUR_MS);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &n[1], 0, err, runs, "i", since);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &n[2], 0, err, blocked, "i", since);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &n[3], 0, err, due, "");
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &n[4], 0, err, failing, "");
-    }
-    (void)pthread_mutex_unlock(&q->r_mutex);
+    DR_TRY(dr_q_each(&q->r, add_op, out, err, ops, ""));
+    DR_TRY(dr_q_int(&q->r, &n[0], 0, err, failed, "i", now - HOUR_MS));
+    DR_TRY(dr_q_int(&q->r, &n[1], 0, err, runs, "i", since));
+    DR_TRY(dr_q_int(&q->r, &n[2], 0, err, blocked, "i", since));
+    DR_TRY(dr_q_int(&q->r, &n[3], 0, err, due, ""));
+    DR_TRY(dr_q_int(&q->r, &n[4], 0, err, failing, ""));
     out->failed_last_hour = (uint64_t)n[0];
     out->rollbacks = (uint64_t)n[1];
     out->rollbacks_failed = (uint64_t)n[2];
     out->cleanups_due = (uint64_t)n[3];
     out->cleanups_failing = (uint64_t)n[4];
-    return rc;
+    return DR_OK;
 }

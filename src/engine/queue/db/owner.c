@@ -30,16 +30,14 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
         "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
         "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
     DR_TRY(dr_q_script(&q->w, forget_owners, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
+    for (;;) {
         int64_t op_id = 0;
-        rc = dr_q_int(&q->w, &op_id, 0, err, find, "");
+        DR_TRY(dr_q_int(&q->w, &op_id, 0, err, find, ""));
         if (op_id == 0) {
-            break;
+            return DR_OK;
         }
-        rc = dr_q_lose_leases(q, op_id, err);
+        DR_TRY(dr_q_lose_leases(q, op_id, err));
     }
-    return rc;
 }
 
 enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
@@ -52,10 +50,11 @@ enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
     }
     dr_q_host_name(host);
     (void)snprintf(content, sizeof content, "pid %ld on %s", (long)getpid(), host);
-    enum dr_code rc = dr_queue_is_shared(q) ? dr_dir_make(q->dir, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
+    if (dr_queue_is_shared(q)) {
+        DR_TRY(dr_dir_make(q->dir, err));
     }
+    const enum dr_code rc =
+        dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
     if (rc != DR_OK) {
         q->owner_fd = -1;
     }

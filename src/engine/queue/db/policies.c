@@ -239,20 +239,19 @@ static enum dr_code read_change(struct dr_queue *q, const struct dr_policy_chang
     struct dr_policy_run_list runs = {0};
     struct reading r = {.arena = c->arena, .rows = &rows, .runs = &runs};
     int64_t is_busy = 0;
-    enum dr_code rc =
-        w->names != NULL
-            ? dr_q_each(&q->w, take_policy, &r, err, policy_by_name, "s", w->names[c->index])
-            : dr_q_each(&q->w, take_policy, &r, err, policy_by_run, "i", w->run_id);
-    if (rc == DR_OK && rows.count > 0) {
+    DR_TRY(w->names != NULL
+               ? dr_q_each(&q->w, take_policy, &r, err, policy_by_name, "s", w->names[c->index])
+               : dr_q_each(&q->w, take_policy, &r, err, policy_by_run, "i", w->run_id));
+    if (rows.count > 0) {
         c->policy = rows.at[0];
-        rc = dr_q_each(&q->w, take_run, &r, err, run, "ii", c->policy.lineage, w->run_id);
+        DR_TRY(dr_q_each(&q->w, take_run, &r, err, run, "ii", c->policy.lineage, w->run_id));
     }
-    if (rc == DR_OK && runs.count > 0) {
+    if (runs.count > 0) {
         c->run = runs.at[0];
-        rc = dr_q_int(&q->w, &is_busy, 0, err, busy, "i", c->policy.lineage);
+        DR_TRY(dr_q_int(&q->w, &is_busy, 0, err, busy, "i", c->policy.lineage));
     }
     c->is_busy = is_busy != 0;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code write_change(struct dr_queue *q, struct dr_policy_changes *w,
@@ -304,12 +303,9 @@ enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *
     char reason[DR_NAME_BYTES];
     const dr_wall_ms now = dr_queue_now(q);
     (void)snprintf(reason, sizeof reason, "%s of operation %lld", what, (long long)op_id);
-    enum dr_code rc = dr_q_run(&q->w, err, suspend, "issi", op_id, dr_or_empty(by), reason, now);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, reopen, "i", op_id);
-    }
-    return rc == DR_OK ? dr_q_run(&q->w, err, audit, "issi", op_id, dr_or_empty(by), reason, now)
-                       : rc;
+    DR_TRY(dr_q_run(&q->w, err, suspend, "issi", op_id, dr_or_empty(by), reason, now));
+    DR_TRY(dr_q_run(&q->w, err, reopen, "i", op_id));
+    return dr_q_run(&q->w, err, audit, "issi", op_id, dr_or_empty(by), reason, now);
 }
 
 /* --- facts and marks -------------------------------------------------------------------------- */
@@ -364,15 +360,13 @@ enum dr_code dr_queue_policy_marks(struct dr_queue *q, struct dr_policy_marks *o
     /* A table from a dump has a new number. A standby and pg_upgrade keep it. */
     static const char table[] = "SELECT CAST(CAST(to_regclass(? || '.policies') AS oid) AS bigint)";
     int64_t number = 0;
-    enum dr_code rc = dr_q_int(&q->r, &out->version, 0, err, version, "");
-    if (rc == DR_OK) {
-        rc = dr_q_int(&q->r, &out->imported_op, 0, err, imported, "");
-    }
-    if (rc == DR_OK && dr_queue_is_shared(q)) {
-        rc = dr_q_int(&q->r, &number, 0, err, table, "s", q->schema);
+    DR_TRY(dr_q_int(&q->r, &out->version, 0, err, version, ""));
+    DR_TRY(dr_q_int(&q->r, &out->imported_op, 0, err, imported, ""));
+    if (dr_queue_is_shared(q)) {
+        DR_TRY(dr_q_int(&q->r, &number, 0, err, table, "s", q->schema));
         (void)snprintf(out->copy, sizeof out->copy, "table %lld", (long long)number);
     } else {
         identify_file(q->db_path, out->copy);
     }
-    return rc;
+    return DR_OK;
 }

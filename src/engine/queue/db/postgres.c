@@ -62,6 +62,20 @@ static void note_clock(struct dr_queue *q, int64_t now_ms, dr_wall_ms asked_at)
     q->clock_skew_ms = skew < least ? least : skew > most ? most : skew;
 }
 
+static enum dr_code begin_locked(struct queue_conn *c, const char *sql, struct found *out,
+                                 struct dr_err *err)
+{
+    DR_TRY(dr_q_run(c, err, "START TRANSACTION ISOLATION LEVEL READ COMMITTED", ""));
+    DR_TRY(dr_q_run(c, err, postgres_lock_sql, "ii", (int64_t)QUEUE_APPLICATION_ID, lock_key(c)));
+    DR_TRY(dr_q_each(c, take_found, out, err, sql, ""));
+    if (out->is_read_only) {
+        dr_q_link_disconnect(c);
+        return dr_fail(err, DR_UNREACHABLE, "the shared state is unreachable: %s is read-only",
+                       c->queue->db_path);
+    }
+    return DR_OK;
+}
+
 /* One round trip. `sql` gives a struct found. */
 static enum dr_code try_lock(struct queue_conn *c, const char *sql, struct found *out,
                              struct dr_err *err)
@@ -69,18 +83,7 @@ static enum dr_code try_lock(struct queue_conn *c, const char *sql, struct found
     const dr_wall_ms asked_at = dr_wall_now();
     c->link->is_in_transaction = true;
     c->link->has_written = c->link->is_bulk = false;
-    enum dr_code rc = dr_q_run(c, err, "START TRANSACTION ISOLATION LEVEL READ COMMITTED", "");
-    if (rc == DR_OK) {
-        rc = dr_q_run(c, err, postgres_lock_sql, "ii", (int64_t)QUEUE_APPLICATION_ID, lock_key(c));
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_each(c, take_found, out, err, sql, "");
-    }
-    if (rc == DR_OK && out->is_read_only) {
-        dr_q_link_disconnect(c);
-        rc = dr_fail(err, DR_UNREACHABLE, "the shared state is unreachable: %s is read-only",
-                     c->queue->db_path);
-    }
+    const enum dr_code rc = begin_locked(c, sql, out, err);
     if (rc != DR_OK) {
         dr_q_link_rollback(c);
         return rc;
@@ -171,7 +174,8 @@ static enum dr_code look_up_commit(struct dr_queue *q, struct dr_err *err)
                : dr_fail(err, DR_UNREACHABLE, "the connection to the shared state was lost");
 }
 
-static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)
+/* Writes what lets others see the change, and lets this process look it up if the reply is lost. */
+static enum dr_code note_commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)
 {
     static const char count[] =
         "UPDATE shared_state SET version=version+1 WHERE txid_current_if_assigned() IS NOT NULL";
@@ -180,18 +184,23 @@ static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err
     static const char forget[] = "DELETE FROM commits WHERE at<?";
     struct queue_link *link = q->w.link;
     const dr_wall_ms now = dr_queue_now(q);
-    if (!link->has_written) {
+    if (!is_quiet) {
+        DR_TRY(dr_q_run(&q->w, err, count, ""));
+    }
+    if (link->commit_number == 0) {
+        link->writer = (int64_t)dr_random();
+        DR_TRY(dr_q_run(&q->w, err, forget, "i", now - COMMITS_KEPT_MS));
+    }
+    return dr_q_run(&q->w, err, note, "iii", link->writer, ++link->commit_number, now);
+}
+
+static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)
+{
+    if (!q->w.link->has_written) {
         rollback(q);
         return DR_OK;
     }
-    enum dr_code rc = is_quiet ? DR_OK : dr_q_run(&q->w, err, count, "");
-    if (rc == DR_OK && link->commit_number == 0) {
-        link->writer = (int64_t)dr_random();
-        rc = dr_q_run(&q->w, err, forget, "i", now - COMMITS_KEPT_MS);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, note, "iii", link->writer, ++link->commit_number, now);
-    }
+    enum dr_code rc = note_commit(q, is_quiet, err);
     if (rc != DR_OK) {
         rollback(q);
         return rc;
@@ -383,8 +392,6 @@ static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_er
     }
     if (rc == DR_OK) {
         complete_url(q, &u);
-    }
-    if (rc == DR_OK) {
         rc = open_schema(q, u.schema != NULL ? u.schema : "drover_state", must_exist, err);
     }
     dr_sqldb_url_fini(&u);

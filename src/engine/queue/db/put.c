@@ -176,22 +176,21 @@ static enum dr_code insert_step(struct dr_queue *q, struct put_work *w,
         " cleanup, title, wait_for_id, rollback_wait_for_id, estimated, created_at, updated_at)"
         " VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?)";
 
-    enum dr_code rc =
-        dr_q_run(&q->w, err, add, "iiiiiisssssiiiii", w->base + s->number, w->op_id,
-                 (int64_t)s->kind, (int64_t)(s->wait_for == 0), (int64_t)s->stage,
-                 (int64_t)s->priority, s->node, s->query, s->rollback_query, s->cleanup,
-                 dr_or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
-                 s->rollback_wait_for > 0 ? w->base + s->rollback_wait_for : 0,
-                 (int64_t)s->estimated, w->now, w->now);
-    if (rc == DR_OK && s->stage != w->stage) {
-        rc = count_stage(q, w, err);
+    DR_TRY(dr_q_run(&q->w, err, add, "iiiiiisssssiiiii", w->base + s->number, w->op_id,
+                    (int64_t)s->kind, (int64_t)(s->wait_for == 0), (int64_t)s->stage,
+                    (int64_t)s->priority, s->node, s->query, s->rollback_query, s->cleanup,
+                    dr_or_empty(s->title), s->wait_for > 0 ? w->base + s->wait_for : 0,
+                    s->rollback_wait_for > 0 ? w->base + s->rollback_wait_for : 0,
+                    (int64_t)s->estimated, w->now, w->now));
+    if (s->stage != w->stage) {
+        DR_TRY(count_stage(q, w, err));
     }
     w->stage = s->stage;
     w->stage_steps++;
     w->steps++;
     w->estimated +=
         (int64_t)(s->kind == DR_STEP_ERASE || s->kind == DR_STEP_COPY ? s->estimated : 0);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code insert_steps(struct dr_queue *q, struct put_work *w, struct dr_err *err)
@@ -248,15 +247,14 @@ static enum dr_code run_put(struct dr_queue *q, struct queue_job *job, struct dr
                        "the connection to the shared state was lost, and the operation was not "
                        "stored; run the command again");
     }
-    enum dr_code rc = dr_fault_pass("queue.put.begun", err);
-    if (rc == DR_OK && w->put->idempotency_key != NULL) {
-        rc = dr_q_int(&q->w, &w->op_id, 0, err, same, "s", w->put->idempotency_key);
-        if (rc == DR_OK && w->op_id != 0) {
+    DR_TRY(dr_fault_pass("queue.put.begun", err));
+    if (w->put->idempotency_key != NULL) {
+        DR_TRY(dr_q_int(&q->w, &w->op_id, 0, err, same, "s", w->put->idempotency_key));
+        if (w->op_id != 0) {
             return DR_OK;
         }
     }
     w->op_id = w->put->op_id;
-    DR_TRY(rc);
     if (w->op_id == 0) {
         DR_TRY(dr_q_choose_number(q, w->put->archive_days > 0, &w->op_id, err));
     }

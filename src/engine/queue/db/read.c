@@ -212,8 +212,9 @@ static enum dr_code code_of_name(const char *name)
     return DR_OK;
 }
 
-static void fill_step(struct queue_statement *st, struct dr_step *s)
+static void fill_step(struct queue_statement *st, void *row)
 {
+    struct dr_step *s = row;
     *s = (struct dr_step){.id = dr_q_number(st, 0), .op_id = dr_q_number(st, 1)};
     s->kind = (enum dr_step_kind)dr_q_number(st, 2);
     s->status = (enum dr_step_status)dr_q_number(st, 3);
@@ -265,45 +266,41 @@ enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_stat
     bool is_held = status == DR_S_LEASED || status == DR_S_WAITING || status == DR_S_UNKNOWN;
     bool is_stuck = status == DR_S_FAILED || status == DR_S_UNDO_FAILED;
     const char *sql = status == DR_S_COUNT ? all : is_held ? held : is_stuck ? stuck : one;
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, status == DR_S_COUNT ? "iii" : "iiii", op_id,
-                                after, (int64_t)max, (int64_t)status);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        fill_step(st, &step[(*count_out)++]);
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_step, step, sizeof *step, max, count_out}, err,
+                     sql, status == DR_S_COUNT ? "iii" : "iiii", op_id, after, (int64_t)max,
+                     (int64_t)status);
+}
+
+static void fill_text(struct queue_statement *st, void *text)
+{
+    *(char **)text = dr_strdup(dr_q_text(st, 0));
 }
 
 enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
                             struct dr_err *err)
 {
     static const char sql[] = "SELECT text FROM slices WHERE op_id=? AND number=?";
-    struct queue_statement *st = NULL;
-    bool has_row = false;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "ii", op_id, (int64_t)n);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-    }
-    *out = rc == DR_OK && has_row ? dr_strdup(dr_q_text(st, 0)) : NULL;
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    DR_TRY(rc);
-    if (!has_row) {
+    uint32_t count = 0;
+    *out = NULL;
+    DR_TRY(dr_q_page(&q->r, (struct queue_page){fill_text, out, sizeof *out, 1, &count}, err, sql,
+                     "ii", op_id, (int64_t)n));
+    if (count == 0) {
         return dr_fail(
             err, DR_NOT_FOUND,
             "the fixed keys of operation %" PRId64 " are no longer kept; run the job again", op_id);
     }
-    return *out == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
+}
+
+/* `row` is three places for texts, of which the unwanted ones are NULL. */
+static void fill_texts(struct queue_statement *st, void *row)
+{
+    char ***out = row;
+    for (int i = 0; i < 3; i++) {
+        if (out[i] != NULL && !dr_q_is_null(st, i)) {
+            *out[i] = dr_strdup(dr_q_text(st, i));
+        }
+    }
 }
 
 enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_json_out,
@@ -312,33 +309,15 @@ enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_js
     static const char sql[] =
         "SELECT request_json, summary_json, tuning_json FROM texts WHERE op_id=?";
     char **out[3] = {request_json_out, summary_json_out, tuning_json_out};
-    struct queue_statement *st = NULL;
-    bool has_row = false;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-    }
-    if (rc == DR_OK && !has_row) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no operation %" PRId64, op_id);
-    }
+    uint32_t count = 0;
     for (int i = 0; i < 3; i++) {
         if (out[i] != NULL) {
             *out[i] = NULL;
         }
-        if (rc == DR_OK && out[i] != NULL && !dr_q_is_null(st, i)) {
-            *out[i] = dr_strdup(dr_q_text(st, i));
-        }
     }
-    for (int i = 0; rc != DR_OK && i < 3; i++) {
-        if (out[i] != NULL) {
-            dr_free(*out[i]);
-            *out[i] = NULL;
-        }
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    DR_TRY(dr_q_page(&q->r, (struct queue_page){fill_texts, out, sizeof out, 1, &count}, err, sql,
+                     "i", op_id));
+    return count > 0 ? DR_OK : dr_fail(err, DR_NOT_FOUND, "there is no operation %" PRId64, op_id);
 }
 
 enum dr_code dr_queue_version(struct dr_queue *q, uint64_t *version_out, struct dr_err *err)

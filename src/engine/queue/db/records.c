@@ -18,42 +18,30 @@ static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct d
     char condition[64] = "";
     char what[128];
     w->count = 0;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, op, err);
-    enum dr_wish wish = rc == DR_OK ? op->wish : DR_WISH_HOLD;
-    if (rc == DR_OK && w->step_id == 0 && dr_op_is_incomplete(op) &&
-        op->status == DR_O_ROLLBACK_BLOCKED && !op->is_archive_expired) {
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    if (w->step_id == 0 && dr_op_is_incomplete(op) && op->status == DR_O_ROLLBACK_BLOCKED &&
+        !op->is_archive_expired) {
         w->count = op->count[DR_S_UNDONE];
-        rc = dr_q_roll_back_again(q, op, w->by, "quarantine retry", err);
-        dr_free(op);
-        return rc;
+        return dr_q_roll_back_again(q, op, w->by, "quarantine retry", err);
     }
-    dr_free(op);
     if (w->step_id != 0) {
         (void)snprintf(condition, sizeof condition, "AND id=%" PRId64, w->step_id);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_move_all(q, w->op_id, DR_S_FAILED, DR_ON_REDRIVE, false, condition, &w->count,
-                           err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_move_all(q, w->op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, condition, &w->count,
-                           err);
-    }
-    if (rc == DR_OK && w->count > 0) {
-        rc = dr_q_recount(q, w->op_id, err);
-    }
-    if (rc == DR_OK && w->count > 0) {
+    DR_TRY(
+        dr_q_move_all(q, w->op_id, DR_S_FAILED, DR_ON_REDRIVE, false, condition, &w->count, err));
+    DR_TRY(dr_q_move_all(q, w->op_id, DR_S_UNDO_FAILED, DR_ON_REDRIVE, true, condition, &w->count,
+                         err));
+    if (w->count > 0) {
+        DR_TRY(dr_q_recount(q, w->op_id, err));
         /* In a stopped operation they wait, like the others, until it runs again. */
-        rc = dr_q_settle(q, w->op_id, wish, err);
+        DR_TRY(dr_q_settle(q, w->op_id, op->wish, err));
     }
     (void)snprintf(what, sizeof what, "quarantine retry: %" PRIu64 " steps", w->count);
     static const char audit[] = "INSERT INTO audit(op_id, at, by, what, event, step_id)"
                                 " VALUES(?,?,?,?,?,?)"; /* see DR_HOLD_RETRIED */
-    return rc != DR_OK ? rc
-                       : dr_q_run(&q->w, err, audit, "iisssi", w->op_id, dr_queue_now(q),
-                                  w->by == NULL ? "" : w->by, what, w->count > 0 ? "retried" : "",
-                                  w->step_id);
+    return dr_q_run(&q->w, err, audit, "iisssi", w->op_id, dr_queue_now(q),
+                    w->by == NULL ? "" : w->by, what, w->count > 0 ? "retried" : "", w->step_id);
 }
 
 enum dr_code dr_q_redrive_parent(struct dr_queue *q, const struct dr_op *child, const char *by,
@@ -98,6 +86,20 @@ enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id
 /* --- cleanup records ---------------------------------------------------------------------------
  */
 
+static void fill_cleanup(struct queue_statement *st, void *row)
+{
+    struct dr_cleanup *r = row;
+    r->id = dr_q_number(st, 0);
+    r->op_id = dr_q_number(st, 1);
+    r->step_id = dr_q_number(st, 2);
+    dr_copy_text(r->node, sizeof r->node, dr_q_text(st, 3));
+    dr_copy_text(r->store_url, sizeof r->store_url, dr_q_text(st, 4));
+    dr_copy_text(r->command, sizeof r->command, dr_q_text(st, 5));
+    r->is_done = dr_q_number(st, 6) != 0;
+    r->tries = (uint32_t)dr_q_number(st, 7);
+    dr_copy_text(r->last_error, sizeof r->last_error, dr_q_text(st, 8));
+}
+
 enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_cleanup *c,
                                uint32_t max, uint32_t *count_out, struct dr_err *err)
 {
@@ -106,31 +108,8 @@ enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_clea
         "SELECT c.id, c.op_id, c.step_id, c.node, c.store_url, c.command, c.is_done, c.tries,"
         " c.last_error FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
         " (?1=0 OR o.ended_at>0) AND (?3<0 OR o.owner=?3) ORDER BY c.tries, c.id LIMIT ?2";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc =
-        dr_q_bind(&q->r, &st, err, sql, "iii", (int64_t)only_due, (int64_t)max, q->owner);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        struct dr_cleanup *r = &c[(*count_out)++];
-        r->id = dr_q_number(st, 0);
-        r->op_id = dr_q_number(st, 1);
-        r->step_id = dr_q_number(st, 2);
-        dr_copy_text(r->node, sizeof r->node, dr_q_text(st, 3));
-        dr_copy_text(r->store_url, sizeof r->store_url, dr_q_text(st, 4));
-        dr_copy_text(r->command, sizeof r->command, dr_q_text(st, 5));
-        r->is_done = dr_q_number(st, 6) != 0;
-        r->tries = (uint32_t)dr_q_number(st, 7);
-        dr_copy_text(r->last_error, sizeof r->last_error, dr_q_text(st, 8));
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_cleanup, c, sizeof *c, max, count_out}, err,
+                     sql, "iii", (int64_t)only_due, (int64_t)max, q->owner);
 }
 
 struct cleanup_work {
@@ -166,25 +145,24 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
 {
     static const char sql[] = "UPDATE operations SET archive_expired=1 WHERE id=?";
     const struct expire_work *w = job->arg;
-    struct dr_op *op = dr_calloc(1, sizeof *op);
-    enum dr_code rc = dr_q_read_op(&q->w, w->op_id, op, err);
-    if (rc == DR_OK && !dr_op_status_is_final(op->status) && !dr_op_is_incomplete(op)) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is %s: its archive can expire only after it has ended",
-                     w->op_id, dr_op_status_name(op->status));
-    } else if (rc == DR_OK && op->needed_by != 0 && op->needed_by == op->parent_id) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " is part of operation %" PRId64
-                     ", and their archives expire together",
-                     w->op_id, op->parent_id);
-    } else if (rc == DR_OK && op->needed_by != 0) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "operation %" PRId64 " still needs the archive of operation %" PRId64
-                     "; let it end, or use `drover stop %" PRId64 "`",
-                     op->needed_by, w->op_id, op->needed_by);
+    DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
+    DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    if (!dr_op_status_is_final(op->status) && !dr_op_is_incomplete(op)) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64
+                       " is %s: its archive can expire only after it has ended",
+                       w->op_id, dr_op_status_name(op->status));
+    } else if (op->needed_by != 0 && op->needed_by == op->parent_id) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is part of operation %" PRId64
+                       ", and their archives expire together",
+                       w->op_id, op->parent_id);
+    } else if (op->needed_by != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " still needs the archive of operation %" PRId64
+                       "; let it end, or use `drover stop %" PRId64 "`",
+                       op->needed_by, w->op_id, op->needed_by);
     }
-    dr_free(op);
-    DR_TRY(rc);
     DR_TRY(dr_q_run(&q->w, err, sql, "i", w->op_id));
     DR_TRY(dr_q_share_expiry(q, w->op_id, err));
     DR_TRY(dr_q_drop_slices(q, w->op_id, err));
@@ -243,15 +221,13 @@ static enum dr_code forget_operation(struct dr_queue *q, struct retain_work *w, 
         "DELETE FROM slices WHERE op_id=?",   "DELETE FROM left_out WHERE op_id=?",
         "DELETE FROM operations WHERE id=?",
     };
-    enum dr_code rc = dr_q_run(&q->w, err, note, "i", op_id);
-    for (size_t i = 0; rc == DR_OK && i < sizeof rest / sizeof rest[0]; i++) {
-        rc = dr_q_run(&q->w, err, rest[i], "i", op_id);
+    DR_TRY(dr_q_run(&q->w, err, note, "i", op_id));
+    for (size_t i = 0; i < sizeof rest / sizeof rest[0]; i++) {
+        DR_TRY(dr_q_run(&q->w, err, rest[i], "i", op_id));
     }
-    if (rc == DR_OK) {
-        rc = dr_q_drop_lists(q, op_id, err);
-    }
+    DR_TRY(dr_q_drop_lists(q, op_id, err));
     w->ops = 1;
-    return rc == DR_OK ? dr_q_audit(q, op_id, "retention", "removed from the queue", err) : rc;
+    return dr_q_audit(q, op_id, "retention", "removed from the queue", err);
 }
 
 /* One slice of what is noted; *has_out false when nothing is. */
@@ -291,9 +267,9 @@ static enum dr_code run_retain(struct dr_queue *q, struct queue_job *job, struct
     if (has_noted) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &op_id, 0, err, find, "ii", w->before, w->only_op);
+    DR_TRY(dr_q_int(&q->w, &op_id, 0, err, find, "ii", w->before, w->only_op));
     w->is_end = op_id == 0;
-    return rc == DR_OK && op_id != 0 ? forget_operation(q, w, op_id, err) : rc;
+    return op_id != 0 ? forget_operation(q, w, op_id, err) : DR_OK;
 }
 
 enum dr_code dr_queue_retain(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
@@ -302,28 +278,23 @@ enum dr_code dr_queue_retain(struct dr_queue *q, dr_wall_ms before, bool is_dry_
     static const char count_ops[] = "SELECT count(*) FROM operations WHERE " RETAIN_DUE;
     static const char count_steps[] = "SELECT sum(steps) FROM operations WHERE " RETAIN_DUE;
     struct retain_work w = {.before = before};
-    enum dr_code rc = DR_OK;
     *ops_out = 0;
     *steps_out = 0;
     if (is_dry_run) {
         int64_t ops = 0;
         int64_t steps = 0;
-        (void)pthread_mutex_lock(&q->r_mutex);
-        rc = dr_q_int(&q->r, &ops, 0, err, count_ops, "i", before);
-        if (rc == DR_OK) {
-            rc = dr_q_int(&q->r, &steps, 0, err, count_steps, "i", before);
-        }
-        (void)pthread_mutex_unlock(&q->r_mutex);
+        DR_TRY(dr_q_int(&q->r, &ops, 0, err, count_ops, "i", before));
+        DR_TRY(dr_q_int(&q->r, &steps, 0, err, count_steps, "i", before));
         *ops_out = (uint64_t)ops;
         *steps_out = (uint64_t)steps;
-        return rc;
+        return DR_OK;
     }
-    while (rc == DR_OK && !w.is_end) {
-        rc = dr_q_commit(q, run_retain, &w, err);
-        *ops_out += rc == DR_OK ? w.ops : 0;
-        *steps_out += rc == DR_OK ? w.steps : 0;
+    while (!w.is_end) {
+        DR_TRY(dr_q_commit(q, run_retain, &w, err));
+        *ops_out += w.ops;
+        *steps_out += w.steps;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_run, bool *would_out,
@@ -332,10 +303,11 @@ enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_r
     static const char due[] = "SELECT count(*) FROM operations WHERE " RETAIN_DUE " AND id=?2";
     struct retain_work w = {.before = INT64_MAX, .only_op = op_id};
     int64_t count = 0;
-    enum dr_code rc = dr_q_int(&q->r, &count, 0, err, due, "ii", w.before, op_id);
-    *would_out = rc == DR_OK && count > 0;
-    while (rc == DR_OK && *would_out && !is_dry_run && !w.is_end) {
+    *would_out = false;
+    DR_TRY(dr_q_int(&q->r, &count, 0, err, due, "ii", w.before, op_id));
+    *would_out = count > 0;
+    while (*would_out && !is_dry_run && !w.is_end) {
         DR_TRY(dr_q_commit(q, run_retain, &w, err));
     }
-    return rc;
+    return DR_OK;
 }

@@ -83,14 +83,12 @@ static enum dr_code run_redact(struct dr_queue *q, struct queue_job *job, struct
     const struct redact_work *w = job->arg;
     const char *word = NULL;
     json_t *unused = NULL;
-    enum dr_code rc = dr_q_run(&q->w, err, cursors, "i", w->op_id);
+    DR_TRY(dr_q_run(&q->w, err, cursors, "i", w->op_id));
     json_object_foreach((json_t *)w->words, word, unused)
     {
-        if (rc == DR_OK) {
-            rc = replace_word(q, w->op_id, word, err);
-        }
+        DR_TRY(replace_word(q, w->op_id, word, err));
     }
-    return rc == DR_OK ? dr_q_run(&q->w, err, done, "ii", w->at, w->op_id) : rc;
+    return dr_q_run(&q->w, err, done, "ii", w->at, w->op_id);
 }
 
 enum dr_code dr_queue_redact(struct dr_queue *q, int64_t op_id, const json_t *words, dr_wall_ms at,

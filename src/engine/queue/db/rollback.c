@@ -65,26 +65,21 @@ enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
                               "wish_reason=?, is_rolling_back=1, rollback_to=?,"
                               " waiting='', waiting_cause='', ended_at=0 WHERE id=?";
     char what[DR_REASON_BYTES];
-    enum dr_code rc = dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by,
-                               reason == NULL ? "" : reason, to_step, op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_settle(q, op_id, DR_WISH_ROLLBACK, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_q_rollback_begin(q, op_id, to_step, trigger, by, reason, err);
-    }
-    if (rc == DR_OK) { /* nothing may be left to undo at all: then it has ended already */
-        static const char over[] =
-            "SELECT wish<>{wish_rollback} OR ended_at>0 FROM operations WHERE id=?";
-        int64_t is_over = 0;
-        rc = dr_q_int(&q->w, &is_over, 0, err, over, "i", op_id);
-        if (rc == DR_OK && is_over != 0) {
-            rc = dr_q_rollback_end(q, op_id, err);
-        }
+    static const char over[] =
+        "SELECT wish<>{wish_rollback} OR ended_at>0 FROM operations WHERE id=?";
+    int64_t is_over = 0;
+    DR_TRY(dr_q_run(&q->w, err, set, "ssii", by == NULL ? "" : by, reason == NULL ? "" : reason,
+                    to_step, op_id));
+    DR_TRY(dr_q_settle(q, op_id, DR_WISH_ROLLBACK, err));
+    DR_TRY(dr_q_rollback_begin(q, op_id, to_step, trigger, by, reason, err));
+    /* Nothing may be left to undo at all: then it has ended already. */
+    DR_TRY(dr_q_int(&q->w, &is_over, 0, err, over, "i", op_id));
+    if (is_over != 0) {
+        DR_TRY(dr_q_rollback_end(q, op_id, err));
     }
     (void)snprintf(what, sizeof what, "rollback%s%s%s", to_step > 0 ? " in part" : "",
                    reason != NULL && reason[0] != '\0' ? ": " : "", reason == NULL ? "" : reason);
-    return rc == DR_OK ? dr_q_audit(q, op_id, by, what, err) : rc;
+    return dr_q_audit(q, op_id, by, what, err);
 }
 
 enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_t step_id, bool is_undo,
@@ -166,8 +161,9 @@ enum dr_code dr_q_rollback_to(struct dr_queue *q, int64_t op_id, int64_t step_id
 /* --- reading the history -----------------------------------------------------------------------
  */
 
-static void fill_run(struct queue_statement *st, struct dr_rollback_run *r)
+static void fill_run(struct queue_statement *st, void *row)
 {
+    struct dr_rollback_run *r = row;
     *r = (struct dr_rollback_run){.id = dr_q_number(st, 0),
                                   .op_id = dr_q_number(st, 1),
                                   .to_step = dr_q_number(st, 5),
@@ -205,19 +201,6 @@ enum dr_code dr_queue_rollbacks(struct dr_queue *q, int64_t op_id, int64_t befor
         " o.id IS NOT NULL, r.is_cleanup, r.is_incomplete"
         " FROM rollbacks r LEFT JOIN operations o ON o.id=r.op_id"
         " WHERE (?1=0 OR r.op_id=?1) AND (?2=0 OR r.id<?2) ORDER BY r.id DESC LIMIT ?3";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    *count_out = 0;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "iii", op_id, before, (int64_t)max);
-    while (rc == DR_OK && *count_out < max) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc != DR_OK || !has_row) {
-            break;
-        }
-        fill_run(st, &run[(*count_out)++]);
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_page(&q->r, (struct queue_page){fill_run, run, sizeof *run, max, count_out}, err,
+                     sql, "iii", op_id, before, (int64_t)max);
 }

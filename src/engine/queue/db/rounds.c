@@ -108,20 +108,19 @@ static enum dr_code run_history(struct dr_queue *q, struct queue_job *job, struc
     if (has_changed == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_q_int(&q->w, &rechecks, 0, err, count, "i", w->op_id);
-    if (rc == DR_OK && rechecks >= RECHECKS_MAX) {
-        rc = dr_fail(err, DR_CONFLICT,
-                     "node %s was restarted or replaced during each of %d rounds of this rollback; "
-                     "run it again when the node is stable",
-                     w->node, RECHECKS_MAX + 1);
+    DR_TRY(dr_q_int(&q->w, &rechecks, 0, err, count, "i", w->op_id));
+    if (rechecks >= RECHECKS_MAX) {
+        return dr_fail(
+            err, DR_CONFLICT,
+            "node %s was restarted or replaced during each of %d rounds of this rollback; "
+            "run it again when the node is stable",
+            w->node, RECHECKS_MAX + 1);
     }
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, due, "i", w->op_id);
-    }
+    DR_TRY(dr_q_run(&q->w, err, due, "i", w->op_id));
     (void)snprintf(what, sizeof what,
                    "node %s was restarted or replaced; the rollback will check every item again",
                    w->node);
-    return rc == DR_OK ? dr_q_audit(q, w->op_id, DR_BY_GUARD, what, err) : rc;
+    return dr_q_audit(q, w->op_id, DR_BY_GUARD, what, err);
 }
 
 enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char *node,
@@ -137,6 +136,13 @@ enum dr_code dr_queue_note_history(struct dr_queue *q, int64_t op_id, const char
     return is_known != 0 ? DR_OK : dr_q_commit(q, run_history, &w, err);
 }
 
+static void take_node(struct queue_statement *st, void *node)
+{
+    if (dr_q_column(st, 0).len < DR_NAME_BYTES) {
+        dr_copy_text(node, DR_NAME_BYTES, dr_q_text(st, 0));
+    }
+}
+
 enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
                                          char node[DR_NAME_BYTES], struct dr_err *err)
 {
@@ -144,18 +150,8 @@ enum dr_code dr_queue_next_restored_node(struct dr_queue *q, int64_t op_id,
         "SELECT node FROM lanes WHERE op_id=?1 AND node>?2 AND history<>'' AND NOT EXISTS(SELECT 1"
         " FROM steps WHERE op_id=?1 AND status={undoing} AND kind=?3) ORDER BY node LIMIT 1";
     char found[DR_NAME_BYTES] = "";
-    struct queue_statement *st = NULL;
-    bool has_row = false;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "isi", op_id, node, (int64_t)DR_STEP_ERASE);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-    }
-    if (rc == DR_OK && has_row && dr_q_column(st, 0).len < DR_NAME_BYTES) {
-        dr_copy_text(found, sizeof found, dr_q_text(st, 0));
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
+    const enum dr_code rc =
+        dr_q_each(&q->r, take_node, found, err, sql, "isi", op_id, node, (int64_t)DR_STEP_ERASE);
     memcpy(node, found, sizeof found);
     return rc;
 }
@@ -171,12 +167,10 @@ static enum dr_code set_fit(struct dr_queue *q, int64_t op_id, const struct dr_r
                               " (SELECT undo_fit IS DISTINCT FROM ?2 FROM texts WHERE op_id=?1)";
     static const char set[] = "UPDATE texts SET undo_fit=?2 WHERE op_id=?1";
     char what[DR_REASON_BYTES];
-    enum dr_code rc = dr_q_run(&q->w, err, due, "is", op_id, w->fit_json);
-    if (rc == DR_OK) {
-        rc = dr_q_run(&q->w, err, set, "is", op_id, w->fit_json);
-    }
+    DR_TRY(dr_q_run(&q->w, err, due, "is", op_id, w->fit_json));
+    DR_TRY(dr_q_run(&q->w, err, set, "is", op_id, w->fit_json));
     (void)snprintf(what, sizeof what, "rollback options: %s", w->fit_json);
-    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
+    return dr_q_audit(q, op_id, w->by, what, err);
 }
 
 static void take_job(struct queue_statement *st, void *arg)
@@ -235,19 +229,19 @@ static enum dr_code set_url(struct dr_queue *q, int64_t op_id, const struct dr_r
         "UPDATE cleanups SET store_url=?2 WHERE op_id=?1"};
     char shown[DR_REASON_BYTES / 2];
     char what[DR_REASON_BYTES];
-    enum dr_code rc = replace_in_job(q, op_id, "store", w->store_url, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof set / sizeof set[0]; i++) {
-        rc = dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url);
+    DR_TRY(replace_in_job(q, op_id, "store", w->store_url, err));
+    for (size_t i = 0; i < sizeof set / sizeof set[0]; i++) {
+        DR_TRY(dr_q_run(&q->w, err, set[i], "is", op_id, w->store_url));
     }
-    if (rc == DR_OK && w->identity != NULL) {
-        rc = dr_q_run(&q->w, err, set_identity, "is", op_id, w->identity);
+    if (w->identity != NULL) {
+        DR_TRY(dr_q_run(&q->w, err, set_identity, "is", op_id, w->identity));
     }
-    if (rc == DR_OK && dr_url_is_file(w->store_url)) {
-        rc = dr_q_note_home(q, op_id, err);
+    if (dr_url_is_file(w->store_url)) {
+        DR_TRY(dr_q_note_home(q, op_id, err));
     }
     (void)snprintf(what, sizeof what, "store: %s",
                    dr_url_redact(w->store_url, shown, sizeof shown));
-    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
+    return dr_q_audit(q, op_id, w->by, what, err);
 }
 
 static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *w,
@@ -255,10 +249,10 @@ static enum dr_code set_dest(struct dr_queue *q, int64_t op_id, const struct dr_
 {
     char shown[DR_REASON_BYTES / 2];
     char what[DR_REASON_BYTES];
-    enum dr_code rc = replace_in_job(q, op_id, "dest", w->dest_url, err);
+    DR_TRY(replace_in_job(q, op_id, "dest", w->dest_url, err));
     (void)snprintf(what, sizeof what, "destination: %s",
                    dr_url_redact(w->dest_url, shown, sizeof shown));
-    return rc == DR_OK ? dr_q_audit(q, op_id, w->by, what, err) : rc;
+    return dr_q_audit(q, op_id, w->by, what, err);
 }
 
 enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_rollback_wish *wish,
@@ -271,27 +265,30 @@ enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id, const struct dr_ro
     return wish->store_url != NULL ? set_url(q, op_id, wish, err) : DR_OK;
 }
 
+struct undo_row {
+    struct dr_store_identity *store;
+    char *fit;
+};
+
+static void take_undo_row(struct queue_statement *st, void *arg)
+{
+    struct undo_row *row = arg;
+    row->fit = dr_strdup(dr_q_text(st, 0));
+    dr_copy_text(row->store->database, sizeof row->store->database, dr_q_text(st, 1));
+    dr_copy_text(row->store->hosts, sizeof row->store->hosts, dr_q_text(st, 2));
+}
+
 enum dr_code dr_queue_undo_facts(struct dr_queue *q, int64_t op_id, struct dr_undo_facts *out,
                                  struct dr_err *err)
 {
     static const char sql[] =
         "SELECT undo_fit, store_identity, store_hosts FROM texts WHERE op_id=?";
-    struct queue_statement *st = NULL;
-    bool has_row = false;
+    struct undo_row row = {.store = &out->store};
     *out = (struct dr_undo_facts){0};
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
-    if (rc == DR_OK) {
-        rc = dr_q_step(st, &has_row, err);
-    }
-    if (rc == DR_OK && has_row) {
-        const char *fit = dr_q_text(st, 0);
-        dr_copy_text(out->store.database, sizeof out->store.database, dr_q_text(st, 1));
-        dr_copy_text(out->store.hosts, sizeof out->store.hosts, dr_q_text(st, 2));
-        rc = fit[0] == '\0' ? DR_OK
-                            : dr_json_parse("rollback options", fit, strlen(fit), &out->fit, err);
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    const enum dr_code rc = dr_q_each(&q->r, take_undo_row, &row, err, sql, "i", op_id);
+    DR_AUTO(free) char *fit = row.fit;
+    DR_TRY(rc);
+    return fit == NULL || fit[0] == '\0'
+               ? DR_OK
+               : dr_json_parse("rollback options", fit, strlen(fit), &out->fit, err);
 }

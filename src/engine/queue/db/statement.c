@@ -153,6 +153,26 @@ enum dr_code dr_q_int(struct queue_conn *c, int64_t *out, int64_t absent, struct
     return rc;
 }
 
+enum dr_code dr_q_page(struct queue_conn *c, struct queue_page page, struct dr_err *err,
+                       const char *sql, const char *format, ...)
+{
+    va_list list;
+    struct queue_statement *st = NULL;
+    bool has_row = false;
+    *page.count_out = 0;
+    lock(c);
+    va_start(list, format);
+    enum dr_code rc = start_list(c, sql, format, list, &st, err);
+    va_end(list);
+    while (rc == DR_OK && *page.count_out < page.max &&
+           (rc = dr_q_step(st, &has_row, err)) == DR_OK && has_row) {
+        page.fill(st, (char *)page.rows + page.row_bytes * (*page.count_out)++);
+    }
+    dr_q_reset(st);
+    unlock(c);
+    return rc;
+}
+
 enum dr_code dr_q_each(struct queue_conn *c, void (*take)(struct queue_statement *st, void *arg),
                        void *arg, struct dr_err *err, const char *sql, const char *format, ...)
 {

@@ -54,6 +54,17 @@ DR_MUST enum dr_code dr_q_each(struct queue_conn *c,
                                void (*take)(struct queue_statement *st, void *arg), void *arg,
                                struct dr_err *err, const char *sql, const char *format, ...);
 
+/* An array for at most `max` rows. */
+struct queue_page {
+    void (*fill)(struct queue_statement *st, void *row);
+    void *rows;
+    size_t row_bytes;
+    uint32_t max;
+    uint32_t *count_out;
+};
+DR_MUST enum dr_code dr_q_page(struct queue_conn *c, struct queue_page page, struct dr_err *err,
+                               const char *sql, const char *format, ...);
+
 /* ---- row by row; the caller holds the mutex, and may run other statements meanwhile ---- */
 
 DR_MUST enum dr_code dr_q_bind(struct queue_conn *c, struct queue_statement **out,
