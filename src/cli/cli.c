@@ -23,7 +23,7 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
         DR_TRY(dr_cli_init(c, err));
     }
     dr_cli_print_unit_warnings(c);
-    const bool is_sent = c->server != NULL && dr_reach_of(c->command)->way == DR_WAY_SENT;
+    const bool is_sent = c->server != NULL && c->command->reach.way == DR_WAY_SENT;
     return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
 }
 

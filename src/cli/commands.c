@@ -275,25 +275,34 @@ static const struct dr_option expire_options[] = {
     {0},
 };
 
+/* Why a command cannot go to a daemon. */
+static const char describes[] = "it describes the program on this machine";
+static const char drafts[] = "it works on files of this machine, and needs no daemon";
+static const char has_keys[] =
+    "secret keys do not travel over the API; run it where the key file is";
+static const char has_hash_key[] = "its file has a secret key, which does not travel over the API";
+
 static const struct dr_command start_commands[] = {
     {"plan", "JOB", 1, 1, "show what a job would do",
      "Reads the database, chooses a strategy for every collection and prints steps, estimates and "
      "the undo. Changes nothing unless --save is given. JOB is a JSON file, or - for standard "
      "input.",
-     plan_options, .action = dr_cli_plan, .owns_briefly = true},
+     plan_options, .action = dr_cli_plan, .owns_briefly = true,
+     .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"run", "JOB|OP", 1, 1, "run a job, or continue an operation",
      "Given a job file, plans it, asks for confirmation, stores the plan and runs it. Given the "
      "number of an operation, continues it after a crash, a pause or a stop. Ctrl-C finishes the "
      "current batch and saves the position. While the operation is paused, the command waits. If a "
      "daemon owns the data folder, the daemon does the work and this command follows it.",
-     run_options, .action = dr_cli_run},
+     run_options, .action = dr_cli_run, .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"submit", "JOB", 1, 1, "queue a job and return",
      "A daemon or drover work runs queued operations by priority and age. drover run OP runs only "
      "this one.",
-     submit_options, .action = dr_cli_submit},
+     submit_options, .action = dr_cli_submit,
+     .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"work", "", 0, 0, "run all queued operations",
      "Works until nothing is left to do or, with --forever, until it is interrupted.", work_options,
-     .action = dr_cli_work},
+     .action = dr_cli_work, .reach.why_local = "it does the work in this process"},
     {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
      "Runs all queued operations and serves the HTTP API (docs/http-api.md). SIGTERM or Ctrl-C "
      "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
@@ -303,70 +312,71 @@ static const struct dr_command start_commands[] = {
      "--api-uri and the names of --allow-host. The daemon also keeps the catalog of collections "
      "(docs/catalog.md), alone or, with "
      "--raft-listen, in a cluster.",
-     serve_options, .action = dr_cli_serve},
+     serve_options, .action = dr_cli_serve, .reach.why_local = "it starts a daemon"},
     {"collection list", "", 0, 0, "list the collections of a daemon's catalog",
      "Asks the daemon at --server (default http://127.0.0.1:8350).", remote_options,
-     .action = dr_cli_collection_list},
+     .action = dr_cli_collection_list, .reach.way = DR_WAY_ROUTE},
     {"collection create", "NAME", 1, 1, "create a collection",
      "With auto sharding the shards are created at once. With custom sharding they are created "
      "with each key.",
-     collection_create_options, .action = dr_cli_collection_create},
+     collection_create_options, .action = dr_cli_collection_create, .reach.way = DR_WAY_ROUTE},
     {"collection show", "NAME", 1, 1, "show a collection, its shards and where they are",
-     "--json includes the history of promotions.", remote_options,
-     .action = dr_cli_collection_show},
+     "--json includes the history of promotions.", remote_options, .action = dr_cli_collection_show,
+     .reach.way = DR_WAY_ROUTE},
     {"collection delete", "NAME", 1, 1, "delete a collection with all its points",
      "Asks for the name first. There is no undo.", remote_options,
-     .action = dr_cli_collection_delete},
+     .action = dr_cli_collection_delete, .reach.way = DR_WAY_ROUTE},
     {"collection promote", "NAME", 1, 1, "change from auto to custom sharding, permanently",
      "All shards get the default shard key; no point moves. Asks for the name first. Repeating it "
      "with the same key changes nothing. It can be reversed only by hand "
      "(docs/promotion-rollback.md).",
-     collection_promote_options, .action = dr_cli_collection_promote},
+     collection_promote_options, .action = dr_cli_collection_promote, .reach.way = DR_WAY_ROUTE},
     {"collection route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
      "show which shard and peers hold these ids",
      "An id is a number, a UUID or a string. - reads ids from standard input, one per line.",
-     collection_route_options, .action = dr_cli_collection_route},
+     collection_route_options, .action = dr_cli_collection_route, .reach.way = DR_WAY_ROUTE},
     {"collection keys", "NAME", 1, 1, "list, create or drop shard keys",
      "A key such as 12 is a number. To make it a string, write '\"12\"'. --drop asks for "
      "confirmation.",
-     collection_keys_options, .action = dr_cli_collection_keys},
+     collection_keys_options, .action = dr_cli_collection_keys, .reach.way = DR_WAY_ROUTE},
 };
 
 /* The help lists these after the short forms of the kinds. */
 static const struct dr_command other_commands[] = {
     {"table status", "[NAME]", 0, 1, "list sharded tables, or show where a table's shards are",
      "Reads the catalog in the data folder, or at the daemon that --server names.", no_options,
-     .action = dr_cli_table_status},
+     .action = dr_cli_table_status, .reach.way = DR_WAY_ROUTE},
     {"table route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
      "show which shard and nodes hold these rows",
      "Write to the nodes in the order shown. If a node refuses, the shard has moved: ask again. - "
      "reads ids from standard input, one per line.",
-     no_options, .action = dr_cli_table_route},
+     no_options, .action = dr_cli_table_route, .reach.way = DR_WAY_ROUTE},
     {"status", "[OP]", 0, 1, "list operations, or show one",
-     "Without OP, lists all operations, newest first.", no_options, .action = dr_cli_status},
+     "Without OP, lists all operations, newest first.", no_options, .action = dr_cli_status,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"watch", "[OP]", 0, 1, "follow the progress of operations",
      "Shows progress until OP ends or needs attention, and exits with its result. Without OP, "
      "shows a table of all operations until none is active.",
-     no_options, .action = dr_cli_watch},
+     no_options, .action = dr_cli_watch, .reach = {DR_WAY_STEPS, DR_ROLE_READ}},
     {"explain", "OP", 1, 1, "show what an operation is doing or waiting for",
      "Describes the running steps, limits, pauses, retries and quarantined steps, and says how "
      "long a rollback remains possible.",
-     no_options, .action = dr_cli_explain},
+     no_options, .action = dr_cli_explain, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"report", "OP", 1, 1, "show the results by collection and node",
      "Shows chunks, items, errors, the duration, the archive and the plan's warnings. --json "
      "prints what run --report writes.",
-     no_options, .action = dr_cli_report},
+     no_options, .action = dr_cli_report, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"pause", "OP", 1, 1, "pause after the current batch",
      "Takes effect within one batch or one second. Continue with drover resume OP.", reason_options,
-     .action = dr_cli_pause},
+     .action = dr_cli_pause, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"resume", "OP", 1, 1, "continue after a pause or a stop",
      "The process that owns the data folder continues the work. If there is none, use drover run "
      "OP.",
-     reason_options, .action = dr_cli_resume},
+     reason_options, .action = dr_cli_resume, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"stop", "OP", 1, 1, "stop an operation; with --now, also roll it back",
      "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
      "and drover run OP can still continue. --now restores everything, like rollback.",
-     stop_options, .action = dr_cli_stop_op},
+     stop_options, .action = dr_cli_stop_op, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, restores every item from the archive and reads it back. An item whose "
      "key is taken is a conflict, and is left alone. Items that today's store does not take "
@@ -374,107 +384,119 @@ static const struct dr_command other_commands[] = {
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
      "another process owns the data folder, it does the work and this command follows it. After a "
      "partial rollback with --to, drover run OP continues from that step.",
-     rollback_options, .action = dr_cli_rollback},
+     rollback_options, .action = dr_cli_rollback, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
      "Shows who started each one, how much it undid, how long it took and what failed.", no_options,
-     .action = dr_cli_rollbacks},
+     .action = dr_cli_rollbacks, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"state migrate", "", 0, 0, "move a data folder into shared state",
      "Copies the operations, their history, the audit log and the certificates to --state, and the "
      "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
      "nothing runs twice. It can be interrupted and repeated (docs/shared-state.md).",
-     migrate_options, .action = dr_cli_state_migrate},
+     migrate_options, .action = dr_cli_state_migrate,
+     .reach.why_local = "it reads a data folder on this machine"},
     {"policy check", "[FILE]", 0, 1, "find the mistakes in a policy file",
      "Needs no store and no data folder, so it suits CI. Prints each mistake with its file, line "
      "and key, and then exits with 4 (docs/policies.md).",
-     no_options, .action = dr_cli_policy_check},
+     no_options, .action = dr_cli_policy_check,
+     .reach.why_local = "it reads a file on this machine"},
     {"policy plan", "[NAME...]", 0, DR_POLICIES_MAX, "show what each policy would delete now",
      "Asks the stores and changes nothing. With one name, it prints the whole plan.", no_options,
-     .action = dr_cli_policy_plan},
+     .action = dr_cli_policy_plan, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"policy list", "", 0, 0, "list the policies with their last and next run",
      "OVERDUE is how long the oldest item that the last run has left has been due.",
-     policy_list_options, .action = dr_cli_policy_list},
+     policy_list_options, .action = dr_cli_policy_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"policy runs", "[NAME]", 0, 1, "list the runs of policies, newest first",
      "Times are in each policy's zone. With --json, each run also has the policy's text.",
-     policy_runs_options, .action = dr_cli_policy_runs},
+     policy_runs_options, .action = dr_cli_policy_runs, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"policy run", "[NAME]", 0, 1, "run one policy now, or all that are due",
      "Does not ask for confirmation. Use --due from cron if no daemon runs. Exits with 3 if a run "
      "needs an approval or a policy is suspended.",
-     policy_run_options, .action = dr_cli_policy_run},
+     policy_run_options, .action = dr_cli_policy_run,
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"policy pause", "[NAME]", 0, 1, "start no more runs of a policy",
      "An operation that is under way goes on; drover stop ends it.", policy_pause_options,
-     .action = dr_cli_policy_pause},
+     .action = dr_cli_policy_pause, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"policy resume", "[NAME]", 0, 1, "end the pause or suspension of a policy",
      "If it has missed due times, it runs once for all of them. This approves nothing.",
-     policy_pause_options, .action = dr_cli_policy_resume},
+     policy_pause_options, .action = dr_cli_policy_resume, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"policy approve", "NAME[@ID]", 1, 1, "approve a wider edit or an unusually large run",
      "Shows what has changed, and asks. With @ID, it approves only the request that had this id.",
-     policy_approve_options, .action = dr_cli_policy_approve},
+     policy_approve_options, .action = dr_cli_policy_approve,
+     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN}},
     {"policy reject", "NAME[@ID]", 1, 1, "end a run that waits for approval",
      "Nothing is deleted. The next run asks again if the cause remains.", policy_approve_options,
-     .action = dr_cli_policy_reject},
+     .action = dr_cli_policy_reject, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"policy report", "", 0, 0, "write a printable report for an auditor",
      "Says what each policy keeps and for how long, whether it ran, what it removed, and which "
      "approvals and legal holds there were. The report is one HTML page (docs/policy-report.md).",
-     policy_report_options, .action = dr_cli_policy_report},
+     policy_report_options, .action = dr_cli_policy_report,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"daemons", "", 0, 0, "list the daemons that share the state",
      "Shows each one's host and version, when it was last seen, whether it is the leader, and the "
      "operations that it owns (docs/daemons.md).",
-     no_options, .action = dr_cli_daemons},
+     no_options, .action = dr_cli_daemons, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"health", "", 0, 0, "find problems and suggest remedies",
      "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
      "13 if there is an issue.",
-     health_options, .action = dr_cli_health, .owns_briefly = true},
+     health_options, .action = dr_cli_health, .owns_briefly = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"alerts check", "", 0, 0, "send new and resolved alerts",
      "Uses the thresholds and hooks under \"alerts\" in the configuration. Exits with 13 while an "
      "alert is firing. Run it from cron if you do not use drover serve.",
-     alert_options, .action = dr_cli_alerts_check, .owns_briefly = true},
+     alert_options, .action = dr_cli_alerts_check, .owns_briefly = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"alerts rules", "", 0, 0, "print alert rules for Prometheus",
      "The rules apply the configured thresholds to the metrics of drover serve.", no_options,
-     .action = dr_cli_alerts_rules},
+     .action = dr_cli_alerts_rules, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"tune", "OP", 1, 1, "read or change speed, batches and quiet hours",
      "Without options, prints the tuning. A change takes effect within a second. --quiet-hours "
      "replaces all windows; an empty one removes them.",
-     tune_options, .action = dr_cli_tune},
+     tune_options, .action = dr_cli_tune, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"steps", "OP", 1, 1, "list the steps of an operation",
-     "Shows each step's status, node and counts, in order.", steps_options, .action = dr_cli_steps},
+     "Shows each step's status, node and counts, in order.", steps_options, .action = dr_cli_steps,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"quarantine list", "[OP]", 0, 1, "list steps that keep failing",
      "Shows each step's last error. Other steps of the same stage continue; later stages wait.",
-     no_options, .action = dr_cli_quarantine_list},
+     no_options, .action = dr_cli_quarantine_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"quarantine retry", "OP [STEP]", 1, 2, "retry quarantined steps",
      "Queues one step again, or all of the operation's. Continue with drover run OP or drover "
      "rollback OP.",
-     no_options, .action = dr_cli_quarantine_retry},
+     no_options, .action = dr_cli_quarantine_retry, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
      "Removes what operations left in a database, such as temporary indexes, and then old "
      "operations whose archives are gone. Options such as --leftovers choose other parts "
      "(docs/health.md). It removes only what drover has recorded as its own.",
-     cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true},
+     cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows each archive's size, frames, items and expiry date.", no_options,
-     .action = dr_cli_archive_list},
+     .action = dr_cli_archive_list, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
      "archive's folder, which needs neither a data folder nor the database (docs/archives.md).",
-     show_options, .action = dr_cli_archive_show},
+     show_options, .action = dr_cli_archive_show,
+     .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive find", "[PATH]", 0, 1, "find the operations that deleted a row",
      "Searches every archive of the data folder, or under PATH, and shows each match with its "
      "operation and the time of its deletion, newest first.",
-     find_options, .action = dr_cli_archive_find},
+     find_options, .action = dr_cli_archive_find,
+     .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive export", "OP|PATH", 1, 1, "export the rows of an archive",
      "Writes the deleted rows in a format that other programs read (docs/export.md). It never "
      "replaces a file. If the archive is damaged, it exports the rest and exits with 7.",
-     export_options, .action = dr_cli_archive_export},
+     export_options, .action = dr_cli_archive_export,
+     .reach = {DR_WAY_STEPS, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive verify", "OP", 1, 1, "check every checksum of an archive",
      "Reads every segment. If one is damaged or missing, names it and exits with 7.", no_options,
-     .action = dr_cli_archive_verify},
+     .action = dr_cli_archive_verify, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive conflicts", "OP", 1, 1, "list the rows that a rollback did not put back",
      "Prints one JSON object for each conflict, misfit and damaged frame of the last rollback or "
      "restore, also if the list is encrypted.",
-     no_options, .action = dr_cli_archive_conflicts},
+     no_options, .action = dr_cli_archive_conflicts, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"archive restore", "OP", 1, 1, "the same as rollback, or with a selection as restore",
      "With --table, --filter, --key or --into, see drover help restore. Otherwise see drover help "
      "rollback.",
-     archive_restore_options, .action = dr_cli_archive_restore},
+     archive_restore_options, .action = dr_cli_archive_restore, .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
      "back. "
@@ -483,94 +505,105 @@ static const struct dr_command other_commands[] = {
      "It may also be s3://BUCKET/PREFIX, whose archives are used where they are. "
      "Without PATH, takes those of --archive, or else of the data folder. An operation keeps its "
      "number if that is free, and never goes on deleting. Exits with 7 if an archive is damaged.",
-     import_options, .action = dr_cli_archive_import},
+     import_options, .action = dr_cli_archive_import,
+     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"archive expire", "[OP]", 0, 1, "delete archives, which rules out their rollback",
      "Deletes the archive of OP, or with --due all expired ones. The operation must have ended. "
      "Deleting an archive early needs confirmation.",
-     expire_options, .action = dr_cli_archive_expire},
+     expire_options, .action = dr_cli_archive_expire,
+     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject list", "[IDENTITY=VALUE]", 0, 1, "list erasures, or those of one person",
      "Shows when each request was received, is due, was done and becomes final. With an identity, "
      "answers whether that person was erased, by a keyed hash (docs/erasure-final.md).",
-     no_options, .action = dr_cli_subject_list},
+     no_options, .action = dr_cli_subject_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"subject finalize", "[OP]", 0, 1, "end the undo period of erasures",
      "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
      "ended. A daemon does that by itself. Ending a period early needs confirmation.",
-     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .owns_briefly = true},
+     dr_cli_finalize_options, .action = dr_cli_subject_finalize, .owns_briefly = true,
+     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "
      "signed up again before it stays (docs/erasure-final.md).",
-     dr_cli_replay_options, .action = dr_cli_subject_replay},
+     dr_cli_replay_options, .action = dr_cli_subject_replay,
+     .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"subject backup", "FILE", 1, 1, "save the hashes of erased people",
      "Writes the keyed hashes of all erasures that are done, with their key. Keep the file secret, "
      "and apart from the data folder.",
-     no_options, .action = dr_cli_subject_backup},
+     no_options, .action = dr_cli_subject_backup, .reach.why_local = has_hash_key},
     {"subject import", "FILE", 1, 1, "make erased people known again after a lost state",
      "Reads a file of subject backup. Its people are then left out of older archives, and subject "
      "replay finds them. Erasures that are known already are skipped.",
-     no_options, .action = dr_cli_subject_import},
+     no_options, .action = dr_cli_subject_import, .reach.why_local = has_hash_key},
     {"key create", "[FILE]", 0, 1, "make a key, and encrypt new archives",
      "Writes a secret key to FILE, to the file of --key-file, or else into ~/.config/drover, and "
      "prints its public key. The data folder remembers where the file is. Without that file, no "
      "encrypted archive can be rolled back (docs/encryption.md).",
-     key_create_options, .action = dr_cli_key_create},
+     key_create_options, .action = dr_cli_key_create, .reach.why_local = has_keys},
     {"key show", "[FILE]", 0, 1, "print the public key",
      "Prints the public half of the newest key in FILE, or in the key file that is in use.",
-     no_options, .action = dr_cli_key_show},
+     no_options, .action = dr_cli_key_show, .reach.why_local = has_keys},
     {"key list", "", 0, 0, "list the keys, and how many operations each opens",
      "A key is the current one, a recipient from the configuration, an old one of the key file, or "
      "another that only the archives name.",
-     no_options, .action = dr_cli_key_list},
+     no_options, .action = dr_cli_key_list,
+     .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"key rotate", "", 0, 0, "replace the key without rewriting archives",
      "Adds a new key to the key file, and seals every data key for it instead of the old ones. The "
      "old keys stay in the file, for backups of archives.",
-     no_options, .action = dr_cli_key_rotate},
+     no_options, .action = dr_cli_key_rotate, .reach.why_local = has_keys},
     {"key reseal", "", 0, 0, "give more keys access to existing archives, or fewer",
      "Seals every data key for the current key and the configuration's recipients. Other keys keep "
      "their access unless they are revoked.",
-     key_reseal_options, .action = dr_cli_key_reseal},
+     key_reseal_options, .action = dr_cli_key_reseal, .reach.why_local = has_keys},
     {"policy suggest", "", 0, 0, "draft policies for a database's largest tables",
      "Prints a commented policy file, in which every policy is disabled. It changes nothing "
      "(docs/drafts.md).",
-     dr_cli_policy_suggest_options, .action = dr_cli_policy_suggest},
+     dr_cli_policy_suggest_options, .action = dr_cli_policy_suggest, .reach.why_local = drafts},
     {"subject map", "", 0, 0, "draft a map of where a person is",
      "Prints a commented map from foreign keys and the names of columns. It changes nothing "
      "(docs/drafts.md).",
-     dr_cli_subject_map_options, .action = dr_cli_subject_map},
+     dr_cli_subject_map_options, .action = dr_cli_subject_map, .reach.why_local = drafts},
     {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out, or if "
      "a "
      "place's table does not exist. It changes nothing (docs/drafts.md).",
-     dr_cli_subject_check_options, .action = dr_cli_subject_check},
+     dr_cli_subject_check_options, .action = dr_cli_subject_check, .reach.why_local = drafts},
     {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
      "deletes or masks them or their parents, and archives that may contain them do not expire.",
-     dr_cli_legal_add_options, .action = dr_cli_legal_add},
+     dr_cli_legal_add_options, .action = dr_cli_legal_add,
+     .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
     {"legal-hold list", "", 0, 0, "list the legal holds",
      "ITEMS is the count at the time when the hold was added.", dr_cli_legal_list_options,
-     .action = dr_cli_legal_list},
+     .action = dr_cli_legal_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"legal-hold release", "NAME", 1, 1, "end a legal hold",
      "The hold stays on record. What no other hold selects can be deleted again.",
-     dr_cli_legal_release_options, .action = dr_cli_legal_release},
+     dr_cli_legal_release_options, .action = dr_cli_legal_release,
+     .reach = {DR_WAY_SENT, DR_ROLE_HOLDS}},
     {"stores", "", 0, 0, "list the databases that the configuration names",
      "A name can stand wherever a database's URL is expected, as in --url shop. Checks that each "
      "password can be found, and never shows one.",
-     stores_options, .action = dr_cli_stores},
+     stores_options, .action = dr_cli_stores,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"audit", "[OP]", 0, 1, "show who did what, and when",
      "Lists the audit log of one operation or of all, oldest first.", no_options,
-     .action = dr_cli_audit},
+     .action = dr_cli_audit, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"help", "[COMMAND|all]", 0, 3, "explain a command",
-     "Without COMMAND, lists the main commands by task.", no_options, .action = dr_cli_help},
+     "Without COMMAND, lists the main commands by task.", no_options, .action = dr_cli_help,
+     .reach.why_local = describes},
     {"manual", "[GROUP]", 0, 1, "print the manual page",
-     "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual},
+     "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,
+     .reach.why_local = describes},
     {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
      "With it an editor completes keys and marks mistakes, in YAML and in JSON (docs/values.md).",
-     no_options, .action = dr_cli_schema},
+     no_options, .action = dr_cli_schema, .reach.why_local = describes},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,
-     .action = dr_cli_completion},
+     .action = dr_cli_completion, .reach.why_local = describes},
     {"version", "", 0, 0, "print the version and the stores built in",
-     "The same as drover --version.", no_options, .action = dr_cli_version},
+     "The same as drover --version.", no_options, .action = dr_cli_version,
+     .reach.why_local = describes},
 };
 
 static struct dr_command command_of(const struct dr_kind *kind)
@@ -589,6 +622,7 @@ static struct dr_command command_of(const struct dr_kind *kind)
         .options = form->options,
         .action = dr_cli_short_form,
         .kind = kind,
+        .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true},
     };
 }
 

@@ -6,10 +6,27 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "care/command_call.h"
 #include "cli/options.h"
 
 struct dr_cli;
 struct dr_kind;
+
+/* What a command does with --server. */
+enum dr_way {
+    DR_WAY_LOCAL,
+    DR_WAY_SENT,  /* the daemon runs it */
+    DR_WAY_STEPS, /* the same, but the action sends it, as one of its steps */
+    DR_WAY_JOB,   /* the client reads the job, and the daemon plans it */
+    DR_WAY_ROUTE, /* the action calls the API by itself */
+};
+
+struct dr_reach {
+    enum dr_way way;
+    enum dr_api_role role; /* that of the route that does the same */
+    bool is_heavy;         /* reads stores or whole archives */
+    const char *why_local; /* the end of a sentence */
+};
 
 struct dr_command {
     const char *name; /* one or two words: "run", "archive list" */
@@ -21,6 +38,7 @@ struct dr_command {
     /* *exit_out is preset to 0; a failure's exit code follows from code and place. */
     enum dr_code (*action)(struct dr_cli *c, int *exit_out, struct dr_err *err);
     const struct dr_kind *kind; /* of a short form; else NULL */
+    struct dr_reach reach;
     bool logs_warnings; /* programs read its standard error, so it puts warnings in its log */
     bool owns_briefly;  /* other commands wait for it to give up the data folder */
 };

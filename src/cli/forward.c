@@ -19,7 +19,7 @@ static bool is_forwarded(const struct dr_cli *c, const struct dr_option *o)
                strcmp(o->name, "yes") == 0;
     }
     /* A job has its own copy of URLs and lists. */
-    return dr_reach_of(c->command)->way != DR_WAY_JOB || !(o->is_url || o->is_many);
+    return c->command->reach.way != DR_WAY_JOB || !(o->is_url || o->is_many);
 }
 
 /* NULL if an argument is not valid UTF-8. */
@@ -88,8 +88,8 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
         .path = "/commands",
         .body = body,
         .is_repeatable = true,
-        .is_slow = !has_ended &&
-                   (dr_reach_of(c->command)->is_heavy || dr_command_is(c->command, "rollback"))};
+        .is_slow =
+            !has_ended && (c->command->reach.is_heavy || dr_command_is(c->command, "rollback"))};
     enum dr_code rc = dr_cli_request(c, &request, output_out, err);
     if ((rc == DR_OK || rc == DR_NOT_FOUND) && !c->has_commands) {
         c->place = DR_AT_STORE;

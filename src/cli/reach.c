@@ -1,126 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What each command does with --server, and which role it needs there. The roles are those of the
- * routes that do the same. Any thread. */
+/* Decides whether a call goes to a daemon, and checks the caller's roles there. Any thread. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "care/access/access.h"
-#include "cli/erasure_cmd.h"
 #include "cli/served.h"
-#include "cli/subject_cmd.h"
 
 enum { WHAT_BYTES = 128 };
-
-#define SENT(name, needed)                                                                         \
-    {                                                                                              \
-        name, DR_WAY_SENT, needed, false, NULL                                                     \
-    }
-#define HEAVY(name, needed)                                                                        \
-    {                                                                                              \
-        name, DR_WAY_SENT, needed, true, NULL                                                      \
-    }
-#define ROUTE(name)                                                                                \
-    {                                                                                              \
-        name, DR_WAY_ROUTE, DR_ROLE_NONE, false, NULL                                              \
-    }
-#define LOCAL(name, why)                                                                           \
-    {                                                                                              \
-        name, DR_WAY_LOCAL, DR_ROLE_NONE, false, why                                               \
-    }
-
-static const char describes[] = "it describes the program on this machine";
-static const char drafts[] = "it works on files of this machine, and needs no daemon";
-
-static const struct dr_reach of_jobs = {NULL, DR_WAY_JOB, DR_ROLE_OPERATE, true, NULL};
-static const struct dr_reach of_others = LOCAL(NULL, NULL);
-static const struct dr_reach reaches[] = {
-    SENT("status", DR_ROLE_READ),
-    SENT("explain", DR_ROLE_READ),
-    SENT("report", DR_ROLE_READ),
-    SENT("steps", DR_ROLE_READ),
-    SENT("audit", DR_ROLE_READ),
-    SENT("rollbacks", DR_ROLE_READ),
-    SENT("daemons", DR_ROLE_READ),
-    SENT("quarantine list", DR_ROLE_READ),
-    SENT("alerts rules", DR_ROLE_READ),
-    SENT("tune", DR_ROLE_READ),
-    SENT("pause", DR_ROLE_OPERATE),
-    SENT("resume", DR_ROLE_OPERATE),
-    SENT("stop", DR_ROLE_OPERATE),
-    SENT("rollback", DR_ROLE_OPERATE),
-    SENT("quarantine retry", DR_ROLE_OPERATE),
-    SENT("archive conflicts", DR_ROLE_OPERATE),
-    SENT("legal-hold list", DR_ROLE_READ),
-    SENT("legal-hold release", DR_ROLE_HOLDS),
-    HEAVY("legal-hold add", DR_ROLE_HOLDS),
-    SENT("policy list", DR_ROLE_READ),
-    SENT("policy runs", DR_ROLE_READ),
-    SENT("policy pause", DR_ROLE_OPERATE),
-    SENT("policy resume", DR_ROLE_OPERATE),
-    SENT("policy reject", DR_ROLE_OPERATE),
-    SENT("policy approve", DR_ROLE_ADMIN),
-    HEAVY("policy report", DR_ROLE_READ),
-    HEAVY("policy plan", DR_ROLE_OPERATE),
-    HEAVY("policy run", DR_ROLE_OPERATE),
-    LOCAL("policy check", "it reads a file on this machine"),
-    HEAVY("health", DR_ROLE_READ),
-    HEAVY("alerts check", DR_ROLE_READ),
-    HEAVY("stores", DR_ROLE_READ),
-    HEAVY("archive list", DR_ROLE_READ),
-    HEAVY("archive verify", DR_ROLE_READ),
-    HEAVY("archive show", DR_ROLE_ROWS),
-    HEAVY("archive find", DR_ROLE_ROWS),
-    HEAVY("subject find", DR_ROLE_ROWS),
-    HEAVY("subject export", DR_ROLE_ROWS),
-    HEAVY("cleanup", DR_ROLE_OPERATE),
-    HEAVY("archive import", DR_ROLE_ADMIN),
-    HEAVY("archive expire", DR_ROLE_ADMIN),
-    SENT("subject list", DR_ROLE_READ),
-    HEAVY("subject finalize", DR_ROLE_ADMIN),
-    HEAVY("key list", DR_ROLE_ADMIN),
-    {"watch", DR_WAY_STEPS, DR_ROLE_READ, false, NULL},
-    {"archive export", DR_WAY_STEPS, DR_ROLE_ROWS, true, NULL},
-    ROUTE("archive restore"),
-    ROUTE("table status"),
-    ROUTE("table route"),
-    ROUTE("collection "),
-    LOCAL("policy suggest", drafts),
-    LOCAL("subject map", drafts),
-    LOCAL("subject check", drafts),
-    LOCAL("serve", "it starts a daemon"),
-    LOCAL("work", "it does the work in this process"),
-    LOCAL("key ", "secret keys do not travel over the API; run it where the key file is"),
-    LOCAL("subject backup", "its file has a secret key, which does not travel over the API"),
-    LOCAL("subject import", "its file has a secret key, which does not travel over the API"),
-    LOCAL("state ", "it reads a data folder on this machine"),
-    LOCAL("tokenserver ", "it works on the token server's database, without drover's queue"),
-    LOCAL("help", describes),
-    LOCAL("manual", describes),
-    LOCAL("schema", describes),
-    LOCAL("completion", describes),
-    LOCAL("version", describes),
-};
-
-const struct dr_reach *dr_reach_of(const struct dr_command *command)
-{
-    if (command->kind != NULL || dr_command_is(command, "plan") || dr_command_is(command, "run") ||
-        dr_command_is(command, "submit") || dr_command_is(command, "subject replay")) {
-        return &of_jobs;
-    }
-    for (size_t i = 0; i < sizeof reaches / sizeof reaches[0]; i++) {
-        const size_t length = strlen(reaches[i].command);
-        const bool is_group = reaches[i].command[length - 1] == ' ';
-        if (strncmp(command->name, reaches[i].command, length + !is_group) == 0) {
-            return &reaches[i];
-        }
-    }
-    return &of_others;
-}
 
 static bool find_mark(const struct dr_cli *c, const struct dr_given *given,
                       struct dr_access_mark *out)
 {
-    const char *scope = dr_reach_of(c->command) == &of_jobs ? "job command" : c->command->name;
+    const char *scope = c->command->reach.way == DR_WAY_JOB ? "job command" : c->command->name;
     return dr_access_find(scope, given->option->name, out) ||
            dr_access_find("command", given->option->name, out);
 }
@@ -138,7 +29,7 @@ static bool names_a_path(const struct dr_cli *c)
 
 const char *dr_reach_why_local(const struct dr_cli *c)
 {
-    const struct dr_reach *reach = dr_reach_of(c->command);
+    const struct dr_reach *reach = &c->command->reach;
     if (reach->way == DR_WAY_LOCAL) {
         return reach->why_local != NULL ? reach->why_local : "it has no remote form";
     }
@@ -163,7 +54,7 @@ static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct
         if (find_mark(c, &given, &mark)) {
             args->given[kept++] = given;
             DR_TRY(dr_access_check_text(c->served->call, &mark, what, given.text, err));
-        } else if (dr_reach_of(c->command) != &of_jobs) {
+        } else if (c->command->reach.way != DR_WAY_JOB) {
             return dr_fail(err, DR_USAGE, "%s is not marked as safe for a daemon's callers", what);
         } else if (dr_cli_unit_warning(&given, what, sizeof what)) {
             args->given[kept++] = given; /* a bare number, of which the plan warns */
@@ -177,7 +68,7 @@ enum dr_code dr_reach_check_roles(struct dr_cli *c, struct dr_args *args, struct
 {
     char what[WHAT_BYTES];
     (void)snprintf(what, sizeof what, "drover %s", c->command->name);
-    DR_TRY(dr_cli_need(c, dr_reach_of(c->command)->role, what, err));
+    DR_TRY(dr_cli_need(c, c->command->reach.role, what, err));
     if (dr_command_is(c->command, "cleanup") && !c->is_dry_run) {
         DR_TRY(dr_cli_need(c, DR_ROLE_ADMIN, "a cleanup that is not a dry run", err));
     }

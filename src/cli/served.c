@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "cli/policy_cmd.h"
 #include "base/text.h"
+#include "cli/policy_cmd.h"
 
 enum {
     OUTPUT_BYTES_MAX = 24 * 1024 * 1024,
@@ -99,7 +99,7 @@ static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, str
         return dr_cli_policy_conclude(c, op_id, exit_out, err);
     }
     dr_cli_say_account(c, op_id);
-    if (dr_reach_of(c->command)->way != DR_WAY_JOB) {
+    if (c->command->reach.way != DR_WAY_JOB) {
         return dr_cli_conclude_rollback(c, op_id, exit_out, err);
     }
     enum dr_code rc = dr_cli_conclude(c, op_id, false, exit_out, err);
@@ -110,7 +110,7 @@ static enum dr_code conclude(struct dr_cli *c, int64_t op_id, int *exit_out, str
 static enum dr_code check_way(const struct request *r, struct dr_err *err)
 {
     const struct dr_cli *c = &r->cli;
-    const enum dr_way way = dr_reach_of(c->command)->way;
+    const enum dr_way way = c->command->reach.way;
     const char *why_local = dr_reach_why_local(c);
     if (why_local != NULL || way == DR_WAY_ROUTE) {
         return dr_fail(err, DR_USAGE, "a daemon does not run drover %s: %s", c->command->name,
@@ -141,7 +141,7 @@ static enum dr_code run(struct request *r, int *exit_out, struct dr_err *err)
 {
     struct dr_cli *c = &r->cli;
     const struct dr_command_call *call = r->served.call;
-    const struct dr_reach *reach = dr_reach_of(c->command);
+    const struct dr_reach *reach = &c->command->reach;
     DR_TRY(check_way(r, err));
     DR_TRY(dr_reach_check_roles(c, &r->args, err));
     if (r->ended_id != 0) {

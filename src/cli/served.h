@@ -39,24 +39,7 @@ DR_MUST enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct d
 /* The same for a search, and for each operation among its results. */
 DR_MUST enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct dr_err *err);
 
-/* --- reach.c: what each command does with --server ----------------------------------------------
- */
-enum dr_way {
-    DR_WAY_SENT,  /* the daemon runs it */
-    DR_WAY_STEPS, /* the same, but the action sends it, as one of its steps */
-    DR_WAY_JOB,   /* the client reads the job, and the daemon plans it */
-    DR_WAY_ROUTE, /* the action calls the API by itself */
-    DR_WAY_LOCAL,
-};
-struct dr_reach {
-    const char *command; /* or a group of commands, with a space at the end */
-    enum dr_way way;
-    enum dr_api_role role;
-    bool is_heavy;         /* reads stores or whole archives */
-    const char *why_local; /* the end of a sentence */
-};
-/* A command that the table lacks is local, without a reason. */
-const struct dr_reach *dr_reach_of(const struct dr_command *command);
+/* --- reach.c --- */
 /* Why this call cannot go to a daemon, or NULL. */
 const char *dr_reach_why_local(const struct dr_cli *c);
 /* DR_DENIED unless the client has the roles for the command and for each of its options. */

@@ -176,7 +176,8 @@ const struct dr_command dr_cli_subject_find_command = {
     "Follows the map from an identity such as email=ann@example.com, and counts what each place "
     "holds (docs/erasure.md). Changes nothing.",
     find_options,
-    .action = find};
+    .action = find,
+    .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}};
 const struct dr_command dr_cli_subject_export_command = {
     "subject export",
     "IDENTITY=VALUE...",
@@ -187,4 +188,5 @@ const struct dr_command dr_cli_subject_export_command = {
     "Only "
     "you can read the files, and none is replaced.",
     export_options,
-    .action = export_report};
+    .action = export_report,
+    .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}};
