@@ -21,7 +21,7 @@
 #define API_PAGE_HEADER "Drover-Page"
 #define API_HTML "text/html; charset=utf-8"
 
-enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_CODE_BYTES = 32, API_FIELD_BYTES = 128 };
+enum { API_PATH_BYTES = 256, API_TEXT_BYTES = 512, API_FIELD_BYTES = 128 };
 
 /* --- tokens.c ------------------------------------------------------------------------------------
  */

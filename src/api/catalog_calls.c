@@ -119,14 +119,13 @@ enum dr_code dr_rest_point(struct dr_call *c, struct dr_err *err)
     struct dr_cluster_reply reply = {0};
     json_t *id = dr_parse_i64(c->param2, &number) && number >= 0 ? json_integer(number)
                                                                  : json_string(c->param2);
+    DR_AUTO(json)
     json_t *body = json_pack("{s:[o], s:b, s:b}", "ids", id, "with_payload", 1, "with_vector", 1);
     if (body == NULL) {
         dr_rest_fail(c, MHD_HTTP_BAD_REQUEST, "Bad request: the point's id is not valid UTF-8");
         return DR_OK;
     }
-    bool is_asked = ask_points(c, body, &reply);
-    json_decref(body);
-    if (!is_asked) {
+    if (!ask_points(c, body, &reply)) {
         return DR_OK;
     }
     if (reply.class == DR_CLASS_OK && json_array_size(reply.result) == 0) {

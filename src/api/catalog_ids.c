@@ -76,12 +76,11 @@ static bool find_id(struct id_scan *s)
 
 bool dr_rest_respell_ids(struct dr_str *text, bool as_strings)
 {
-    struct dr_str out;
+    struct dr_str out = {0};
     const char *begin = dr_str_text(text);
     const char *copied = begin;
     struct id_scan s = {.at = begin};
     bool had_strings = false;
-    dr_str_init(&out);
     while (find_id(&s)) {
         size_t quote = *s.at == '"';
         const char *mark = as_strings ? "\"" : "";

@@ -19,7 +19,7 @@ static double seconds_since(const struct dr_call *c)
  * time is written here, to the microsecond. Its key is the last one of every envelope. */
 char *dr_rest_text(json_t *reply, bool has_numeric_ids)
 {
-    struct dr_str s;
+    struct dr_str s = {0};
     const json_t *time = json_object_get(reply, "time");
     if (!json_is_real(time)) {
         return dr_json_text(reply);
@@ -36,7 +36,6 @@ char *dr_rest_text(json_t *reply, bool has_numeric_ids)
     }
     size_t bytes = strlen(text);
     assert(bytes > 2 && text[bytes - 1] == '}'); /* an envelope has a status */
-    dr_str_init(&s);
     dr_str_addn(&s, text, bytes - 1);
     dr_str_addf(&s, ",\"time\":%s}", seconds);
     if (has_numeric_ids) {

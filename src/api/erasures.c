@@ -6,7 +6,6 @@
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "engine/expiry/erasures.h"
-#include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/subject/subject.h"
 
 enum { LISTED = 200, LISTED_MAX = 1000 };

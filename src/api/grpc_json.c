@@ -10,6 +10,8 @@
 
 #include "base/mem.h"
 
+#include "base/json_build.h"
+
 /* --- limits --- */
 
 enum wire { WIRE_VARINT = 0, WIRE_64 = 1, WIRE_BYTES = 2, WIRE_32 = 5 };
@@ -285,17 +287,10 @@ json_t *dr_pb_to_json(const ProtobufCMessage *m)
     out = json_object();
     for (unsigned i = 0; out != NULL && i < m->descriptor->n_fields; i++) {
         const ProtobufCFieldDescriptor *f = &m->descriptor->fields[i];
-        json_t *value = NULL;
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
-            value = repeated_json(m, f);
+            dr_json_put(&out, f->name, repeated_json(m, f));
         } else if (is_present(m, f)) {
-            value = value_json(f, member(m, f->offset));
-        } else {
-            continue;
-        }
-        if (json_object_set_new(out, f->name, value) != 0) {
-            json_decref(out);
-            out = NULL;
+            dr_json_put(&out, f->name, value_json(f, member(m, f->offset)));
         }
     }
     return out;
@@ -403,9 +398,8 @@ static bool put_repeated(ProtobufCMessage *m, const ProtobufCFieldDescriptor *f,
     if (is_map(f)) {
         json_object_foreach((json_t *)(uintptr_t)j, key, value) /* NOLINT: it is only read */
         {
-            json_t *pair = json_pack("{s:s, s:O}", "key", key, "value", value);
+            DR_AUTO(json) json_t *pair = json_pack("{s:s, s:O}", "key", key, "value", value);
             is_put = is_put && pair != NULL && put_item(f, pair, items, &count);
-            json_decref(pair);
         }
     } else {
         for (size_t i = 0; is_put && i < room; i++) {

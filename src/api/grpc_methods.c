@@ -29,16 +29,13 @@ static json_t *copy_renamed(const json_t *request, const struct rename *renames)
     json_t *body = json_copy((json_t *)(uintptr_t)request); /* NOLINT: it is only read */
     for (; body != NULL && renames->from != NULL; renames++) {
         json_t *value = json_object_get(body, renames->from);
-        if (value != NULL && json_object_set(body, renames->to, value) != 0) {
-            json_decref(body);
-            return NULL;
+        if (value != NULL) {
+            dr_json_put(&body, renames->to, json_incref(value));
         }
         (void)json_object_del(body, renames->from);
     }
-    if (body != NULL) {
-        (void)json_object_del(body, "collection_name");
-        (void)json_object_del(body, "timeout");
-    }
+    (void)json_object_del(body, "collection_name");
+    (void)json_object_del(body, "timeout");
     return body;
 }
 
@@ -234,10 +231,10 @@ static void update_or_promote(struct dr_cluster *c, const struct dr_cluster_call
         dr_cluster_update_collection(c, who, collection, body, reply);
         return;
     }
+    DR_AUTO(json)
     json_t *op = json_pack("{s:{s:O}}", "promote_to_custom_sharding", "default_shard_key",
                            promotion_in(body));
     dr_api_cluster_op(c, who, collection, op, reply); /* refuses NULL */
-    json_decref(op);
 }
 
 /* --- answers --- */
@@ -261,10 +258,7 @@ static json_t *shape_scroll(const json_t *result)
 static json_t *shape_promote(const json_t *result)
 {
     json_t *out = shape_same(result);
-    if (out != NULL && json_object_set_new(out, "result", json_true()) != 0) {
-        json_decref(out);
-        return NULL;
-    }
+    dr_json_put(&out, "result", json_true());
     return out;
 }
 

@@ -45,22 +45,19 @@ static json_t *key_json(const Qdrant__ShardKey *k)
 
 static json_t *selector_json(const Qdrant__ShardKeySelector *s)
 {
-    json_t *keys = json_array();
+    DR_AUTO(json) json_t *keys = json_array();
     for (size_t i = 0; keys != NULL && i < s->n_shard_keys; i++) {
         dr_json_push(&keys, key_json(s->shard_keys[i]));
     }
     if (s->fallback == NULL) {
-        return keys;
+        return json_incref(keys);
     }
     if (keys == NULL || json_array_size(keys) != 1) {
         /* Only one target can have a fallback: an object without a target is refused later. */
-        json_decref(keys);
         return json_pack("{s:o}", "fallback", key_json(s->fallback));
     }
-    json_t *both = json_pack("{s:O, s:o}", "target", json_array_get(keys, 0), "fallback",
-                             key_json(s->fallback));
-    json_decref(keys);
-    return both;
+    return json_pack("{s:O, s:o}", "target", json_array_get(keys, 0), "fallback",
+                     key_json(s->fallback));
 }
 
 static json_t *inner_json(const ProtobufCMessage *m, const char *key)
@@ -346,19 +343,16 @@ json_t *dr_shape_from_json(const ProtobufCMessageDescriptor *d, const json_t *gi
     if (d == &qdrant__retrieved_point__descriptor) {
         json_t *copy = json_copy(j);
         json_t *vector = json_object_get(j, "vector");
-        if (copy != NULL && vector != NULL && json_object_set(copy, "vectors", vector) != 0) {
-            json_decref(copy);
-            return NULL;
+        if (vector != NULL) {
+            dr_json_put(&copy, "vectors", json_incref(vector));
         }
         return copy;
     }
     if (d == &qdrant__collection_params__descriptor) {
         json_t *copy = json_copy(j);
         json_t *vectors = json_object_get(j, "vectors");
-        bool is_given = json_object_size(vectors) > 0;
-        if (copy != NULL && is_given && json_object_set(copy, "vectors_config", vectors) != 0) {
-            json_decref(copy);
-            return NULL;
+        if (json_object_size(vectors) > 0) {
+            dr_json_put(&copy, "vectors_config", json_incref(vectors));
         }
         return copy;
     }

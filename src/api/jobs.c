@@ -20,10 +20,7 @@ static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->api->serve->queue, op_id, &op, err));
     c->reply = dr_show_op_json(c->api->serve->queue, &op);
-    if (c->reply == NULL ||
-        json_object_set_new(c->reply, "repeated", json_boolean(is_repeated)) != 0) {
-        return dr_fail_text(err);
-    }
+    DR_TRY(dr_json_set(c->reply, "repeated", json_boolean(is_repeated), err));
     (void)snprintf(c->location, sizeof c->location, "/operations/%lld", (long long)op_id);
     c->status = is_repeated ? MHD_HTTP_OK : MHD_HTTP_ACCEPTED;
     return DR_OK;
@@ -330,18 +327,16 @@ static enum dr_code read_form(const struct dr_call *c, const struct dr_kind *kin
         return dr_fail(err, DR_INPUT, "the id in the path is not valid UTF-8");
     }
     *out = json_pack("{s:s, s:[o]}", "kind", kind->name, route->id_key, id);
-    int bad = *out == NULL;
-    if (c->json == NULL) {
-        return bad != 0 ? dr_fail_text(err) : DR_OK;
+    if (*out == NULL || c->json == NULL) {
+        return *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     dr_jr_init(&r, c->json, "body", err);
     for (const char *const *key = route->body_keys; *key != NULL; key++) {
         if (dr_jr_any(&r, *key, false, &value)) {
-            bad |= json_object_set(*out, *key, (json_t *)value);
+            (void)json_object_set(*out, *key, (json_t *)value);
         }
     }
-    DR_TRY(dr_jr_finish(&r));
-    return bad != 0 ? dr_fail_text(err) : DR_OK;
+    return dr_jr_finish(&r);
 }
 
 enum dr_code dr_api_submit_form(struct dr_call *c, struct dr_err *err)

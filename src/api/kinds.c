@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /kinds and /stores: what a job may name. Runs in the connection's thread. */
 #include "api/api_private.h"
+#include "base/json_build.h"
 #include "base/named.h"
 #include "care/access/access.h"
-#include "engine/draft.h"
 
 static const char *const type_names[] = {
     [DR_OPT_FLAG] = "flag",        [DR_OPT_TEXT] = "text",
@@ -27,10 +27,7 @@ static json_t *command_json(const struct dr_form *form)
                       o->key, "type", type_names[o->type], "required", o->is_required, "repeatable",
                       o->is_many, "help", o->help, "placeholder", o->value, "cli_only",
                       dr_access_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
-        if (json_array_append_new(options, one) != 0) {
-            json_decref(options);
-            return NULL;
-        }
+        dr_json_push(&options, one);
     }
     return json_pack("{s:s, s:s, s:s?, s:o}", "name", form->command, "help", form->help, "name_key",
                      form->name_key, "options", options);
@@ -52,15 +49,12 @@ static json_t *kind_json(const struct dr_kind *kind)
 enum dr_code dr_api_kinds(struct dr_call *c, struct dr_err *err)
 {
     const struct dr_kind *kind;
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     for (size_t i = 0; (kind = dr_kinds_at(i)) != NULL; i++) {
-        if (json_array_append_new(list, kind_json(kind)) != 0) {
-            json_decref(list);
-            return dr_fail_text(err);
-        }
+        DR_TRY(dr_json_add(list, kind_json(kind), err));
     }
     c->status = MHD_HTTP_OK;
-    c->reply = json_pack("{s:o}", "kinds", list);
+    c->reply = json_pack("{s:O}", "kinds", list);
     return DR_OK;
 }
 

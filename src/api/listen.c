@@ -114,10 +114,9 @@ enum dr_code dr_listen_open(const char *where, bool must_be_loopback, int *fd_ou
     if (a.u.any.sa_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);
     }
-    enum dr_code rc = DR_OK;
     if (bind(fd, &a.u.any, a.bytes) != 0 || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, &a.u.any, &a.bytes) != 0) {
-        rc = fail_listen(where, "cannot listen", errno, err);
+        const enum dr_code rc = fail_listen(where, "cannot listen", errno, err);
         (void)close(fd);
         return rc;
     }

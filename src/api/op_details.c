@@ -6,7 +6,6 @@
 #include "api/api_private.h"
 #include "archive/keys/keys.h"
 #include "engine/custody/certificate.h"
-#include "engine/job/job.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"

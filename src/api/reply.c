@@ -168,11 +168,6 @@ void dr_call_fail_err(struct dr_call *c, enum dr_code code, const struct dr_err 
                  err->msg[0] != '\0' ? err->msg : dr_code_text(code));
 }
 
-static void free_body(void *text)
-{
-    dr_free(text);
-}
-
 /* Not const only because the library's parameter is not; nobody writes to it. */
 static char no_memory[] =
     "{\"error\":{\"code\":\"NOMEM\",\"message\":\"out of memory; try again later\"}}\n";
@@ -196,7 +191,7 @@ static struct MHD_Response *make_response(struct dr_call *c)
     char *text = body_text(c);
     struct MHD_Response *r = NULL;
     if (text != NULL) {
-        r = MHD_create_response_from_buffer_with_free_callback(strlen(text), text, free_body);
+        r = MHD_create_response_from_buffer_with_free_callback(strlen(text), text, dr_free);
     }
     if (text != NULL && r == NULL) {
         dr_free(text);

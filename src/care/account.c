@@ -5,12 +5,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/operation/show.h"
 #include "engine/plan/nouns.h"
 #include "engine/secrecy/secrecy.h"
 
-enum { FACTS = 128, ROOM_FIRST = 16, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
+enum { FACTS = 128, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
 
 const char *dr_row_status_name(enum dr_row_status s)
 {
@@ -74,12 +76,7 @@ static bool find_row(const struct dr_account *a, const struct dr_step_fact *f, u
 
 static void add_row(struct dr_account *a, const struct dr_step_fact *f, uint32_t at)
 {
-    if (a->row_count == a->row_room) {
-        uint32_t room = a->row_room == 0 ? ROOM_FIRST : a->row_room * 2;
-        struct dr_account_row *grown = dr_realloc(a->row, room * sizeof *grown);
-        a->row = grown;
-        a->row_room = room;
-    }
+    DR_ARRAY_GROW(a->row, a->row_count, a->row_room);
     struct dr_account_row fresh = {.collection = dr_strdup(f->collection),
                                    .node = dr_strdup(f->node)};
     memmove(&a->row[at + 1], &a->row[at], (a->row_count - at) * sizeof *a->row);
@@ -336,79 +333,56 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
     print_row(&w, &a->total, "TOTAL", out);
 }
 
-static int set_number(json_t *j, const char *key, uint64_t n)
+static json_t *number_json(uint64_t n)
 {
-    return json_object_set_new(j, key, json_integer(n > INT64_MAX ? INT64_MAX : (json_int_t)n));
+    return json_integer(n > INT64_MAX ? INT64_MAX : (json_int_t)n);
 }
 
-static int set_counts(json_t *j, const struct dr_account_row *r)
+static json_t *counts_json(const struct dr_account_row *r)
 {
-    int bad = json_object_set_new(j, "status", json_string(dr_row_status_name(r->status)));
-    bad |= set_number(j, "total", r->total);
-    bad |= set_number(j, "done", r->done);
-    bad |= set_number(j, "steps", r->steps);
-    bad |= set_number(j, "steps_done", r->steps_done);
-    return bad;
+    return json_pack("{s:s, s:o, s:o, s:o, s:o}", "status", dr_row_status_name(r->status), "total",
+                     number_json(r->total), "done", number_json(r->done), "steps",
+                     number_json(r->steps), "steps_done", number_json(r->steps_done));
 }
 
 /* What a status record holds; reports add to it. */
 static json_t *record_json(const struct dr_account_row *r)
 {
-    json_t *j = json_object();
-    int bad = json_object_set_new(j, "collection", dr_show_text_json(r->collection));
-    bad |= json_object_set_new(j, "node", dr_show_text_json(r->node));
-    bad |= set_counts(j, r);
-    bad |= json_object_set_new(j, "last", dr_show_text_json(r->last));
-    bad |= json_object_set_new(j, "error", dr_show_text_json(r->error));
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
-    }
+    json_t *j = json_pack("{s:o, s:o}", "collection", dr_show_text_json(r->collection), "node",
+                          dr_show_text_json(r->node));
+    (void)json_object_update_new(j, counts_json(r));
+    dr_json_put(&j, "last", dr_show_text_json(r->last));
+    dr_json_put(&j, "error", dr_show_text_json(r->error));
+    return j;
+}
+
+static json_t *with_work(json_t *j, const struct dr_account_row *r)
+{
+    dr_json_put(&j, "worked_ms", number_json(r->worked_ms));
+    dr_json_put(&j, "put_back", number_json(r->put_back));
     return j;
 }
 
 static json_t *row_json(const struct dr_account_row *r)
 {
-    char when[NUMBER_BYTES];
     json_t *j = record_json(r);
-    json_t *at = r->updated_at == 0 ? json_null()
-                                    : json_string(dr_wall_text(r->updated_at, when, sizeof when));
-    int bad = json_object_set_new(j, "updated", at);
-    bad |= set_number(j, "worked_ms", r->worked_ms);
-    bad |= set_number(j, "put_back", r->put_back);
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
-    }
-    return j;
+    dr_json_put(&j, "updated", dr_json_time(r->updated_at));
+    return with_work(j, r);
 }
 
 static json_t *list_json(const struct dr_account *a, json_t *(*one)(const struct dr_account_row *r))
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < a->row_count; i++) {
-        if (json_array_append_new(list, one(&a->row[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, one(&a->row[i]));
     }
     return list;
 }
 
 json_t *dr_account_json(const struct dr_account *a)
 {
-    json_t *j = json_object();
-    json_t *totals = json_object();
-    int bad = set_counts(totals, &a->total);
-    bad |= set_number(totals, "worked_ms", a->total.worked_ms);
-    bad |= set_number(totals, "put_back", a->total.put_back);
-    bad |= json_object_set_new(j, "rows", list_json(a, row_json));
-    bad |= json_object_set_new(j, "totals", totals); /* takes the reference, even on failure */
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
-    }
-    return j;
+    return json_pack("{s:o, s:o}", "rows", list_json(a, row_json), "totals",
+                     with_work(counts_json(&a->total), &a->total));
 }
 
 char *dr_account_state(const struct dr_account *a)

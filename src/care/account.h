@@ -49,7 +49,8 @@ struct dr_account_row {
 };
 
 struct dr_account {
-    uint32_t row_count, row_room;
+    uint32_t row_count;
+    size_t row_room;
     struct dr_account_row *row;  /* by collection, then node */
     struct dr_account_row total; /* without names, last and error */
 };

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/build.h"
+#include "base/json_build.h"
 
 #ifdef DROVER_RAFT
 
@@ -14,35 +15,26 @@
 
 static enum dr_code read_table(void *arg, const char *table, json_t **out, struct dr_err *err)
 {
-    struct dr_catalog *cat = NULL;
+    DR_AUTO(catalog) struct dr_catalog *cat = NULL;
     *out = NULL;
     DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
     const struct dr_table_info *t = dr_table_set_find(dr_catalog_section(cat), table);
-    enum dr_code rc = DR_OK;
     if (t == NULL) {
-        rc = dr_fail(err, DR_NOT_FOUND, "there is no sharded table `%.64s`", table);
-    } else {
-        *out = dr_table_to_json(t, true);
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
+        return dr_fail(err, DR_NOT_FOUND, "there is no sharded table `%.64s`", table);
     }
-    dr_catalog_unref(cat);
-    return rc;
+    *out = dr_table_to_json(t, true);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code list_tables(void *arg, json_t **out, struct dr_err *err)
 {
-    struct dr_catalog *cat = NULL;
+    DR_AUTO(catalog) struct dr_catalog *cat = NULL;
     *out = NULL;
     DR_TRY(dr_cluster_read(arg, NULL, &cat, err));
     json_t *list = json_array();
     for (uint32_t i = 0; list != NULL && i < dr_table_set_count(dr_catalog_section(cat)); i++) {
-        if (json_array_append_new(
-                list, dr_table_to_json(dr_table_set_at(dr_catalog_section(cat), i), true)) != 0) {
-            json_decref(list);
-            list = NULL;
-        }
+        dr_json_push(&list, dr_table_to_json(dr_table_set_at(dr_catalog_section(cat), i), true));
     }
-    dr_catalog_unref(cat);
     *out = list;
     return list == NULL ? dr_fail_text(err) : DR_OK;
 }

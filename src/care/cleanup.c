@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "care/policy/runner.h"
 #include "engine/address/address.h"
-#include "engine/custody/custody.h"
 #include "engine/expiry/expiry.h"
 #include "engine/operation/steer.h"
 #include "engine/rollback/rollback.h"
@@ -116,7 +116,7 @@ static enum dr_code clean_clusters(struct sweep *w, struct dr_err *err)
 
 struct ids {
     struct dr_op *op;
-    uint32_t count, room;
+    size_t count, room;
 };
 
 /* Collect them first, because a rollback would shift the pages. */
@@ -126,12 +126,7 @@ static enum dr_code collect(void *arg, const struct dr_op *op, struct dr_err *er
     if (op->status != DR_O_BLOCKED && op->status != DR_O_ROLLED_BACK) {
         return DR_OK;
     }
-    if (l->count == l->room) {
-        uint32_t room = l->room == 0 ? 16 : l->room * 2;
-        struct dr_op *grown = dr_realloc(l->op, room * sizeof *grown);
-        l->op = grown;
-        l->room = room;
-    }
+    DR_ARRAY_GROW(l->op, l->count, l->room);
     l->op[l->count++] = *op;
     return DR_OK;
 }

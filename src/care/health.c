@@ -150,12 +150,9 @@ static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, st
     }
     char at[32];
     json_t *one = op_json(op);
-    if (one == NULL || json_object_set_new(one, "idle_ms", json_integer(l->now - since)) != 0 ||
-        json_object_set_new(one, "since", json_string(dr_wall_text(since, at, sizeof at))) != 0 ||
-        json_object_set_new(one, "step", json_integer(held.step_id)) != 0) {
-        json_decref(one);
-        return dr_fail_text(err);
-    }
+    dr_json_put(&one, "idle_ms", json_integer(l->now - since));
+    dr_json_put(&one, "since", json_string(dr_wall_text(since, at, sizeof at)));
+    dr_json_put(&one, "step", json_integer(held.step_id));
     l->ownerless_count += is_ownerless;
     l->stuck_count += !is_ownerless;
     return append(is_ownerless ? l->ownerless : l->stuck, one, err);
@@ -168,19 +165,11 @@ static enum dr_code add_failed(struct ops_look *l, const struct dr_op *op,
     uint32_t count = 0;
     DR_TRY(dr_queue_steps(l->queue, op->id, status, 0, l->step, 1, &count, err));
     json_t *one = op_json(op);
-    int bad = one == NULL;
-    bad |= bad != 0
-               ? 0
-               : json_object_set_new(one, "steps", json_integer((json_int_t)op->count[status]));
-    if (bad == 0 && count > 0) {
-        bad |= json_object_set_new(one, "step", json_integer(l->step[0].id));
-        bad |= json_object_set_new(one, "node", json_string(l->step[0].node));
-        bad |= json_object_set_new(one, "error",
-                                   json_string(dr_secrecy_conceal(l->step[0].last_error)));
-    }
-    if (bad != 0) {
-        json_decref(one);
-        return dr_fail_text(err);
+    dr_json_put(&one, "steps", json_integer((json_int_t)op->count[status]));
+    if (count > 0) {
+        dr_json_put(&one, "step", json_integer(l->step[0].id));
+        dr_json_put(&one, "node", json_string(l->step[0].node));
+        dr_json_put(&one, "error", json_string(dr_secrecy_conceal(l->step[0].last_error)));
     }
     return append(list, one, err);
 }
@@ -323,7 +312,7 @@ static enum dr_code look_at_workers(struct dr_queue *q, const struct dr_health_r
 static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report *r,
                                     struct dr_err *err)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     DR_TRY(dr_queue_daemons(q, &all, err));
     json_t *dead = json_array();
     for (size_t i = 0; i < json_array_size(all); i++) {
@@ -336,12 +325,10 @@ static enum dr_code look_at_daemons(struct dr_queue *q, struct dr_health_report 
     }
     const size_t count = json_array_size(dead);
     const bool is_issue = count == json_array_size(all) && r->numbers.depth > 0;
-    json_decref(all);
-    return dead == NULL ? dr_fail_text(err)
-                        : dr_finding_add(r, "dead_workers", is_issue, count, dead,
-                                         "find out why the daemon died or was cut off; any daemon "
-                                         "on the same state takes over its operations",
-                                         err);
+    return dr_finding_add(r, "dead_workers", is_issue, count, dead,
+                          "find out why the daemon died or was cut off; any daemon "
+                          "on the same state takes over its operations",
+                          err);
 }
 
 static enum dr_code look_at_numbers(const struct dr_health_rules *rules, struct dr_health_report *r,

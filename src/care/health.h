@@ -50,7 +50,8 @@ struct dr_health_report {
     bool lacks_tables; /* the catalog could not be read, so no node was asked */
     dr_wall_ms at;
     struct dr_finding *finding;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
     struct dr_queue_facts numbers;
     uint64_t orphans;
 };

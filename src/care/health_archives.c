@@ -19,7 +19,6 @@
 #include "engine/import/import.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/look/census.h"
-#include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/documents.h"
 #include "engine/secrecy/secrecy.h"
@@ -500,6 +499,7 @@ static void save_state(const struct look *l)
         json_object_size(l->was_damaged) + json_object_size(l->is_damaged) == 0) {
         return;
     }
+    DR_AUTO(json)
     json_t *state =
         json_pack(STATE_FORMAT, "at", l->is_brief ? l->share_at : (json_int_t)l->now, "bytes",
                   (json_int_t)l->total_bytes, "operation", l->next.op_id, "step", l->next.step_id,
@@ -509,7 +509,6 @@ static void save_state(const struct look *l)
         text == NULL ? DR_NOMEM
                      : dr_queue_save_document(l->queue, DR_DOCUMENT_ARCHIVE_CHECK, text, NULL);
     (void)ignored;
-    json_decref(state);
 }
 
 /* --- all of it -------------------------------------------------------------------------------- */

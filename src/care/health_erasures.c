@@ -3,7 +3,6 @@
 #include "base/json_build.h"
 #include "care/health_private.h"
 #include "engine/expiry/erasures.h"
-#include "engine/privacy/erasure/erasure.h"
 
 static const dr_wall_ms grace_ms = 60LL * 60 * 1000;
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "tables/health/health.h"
@@ -21,12 +23,7 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
         json_decref(details);
         return DR_OK;
     }
-    if (r->count == r->room) {
-        uint32_t room = r->room == 0 ? 16 : r->room * 2;
-        struct dr_finding *grown = dr_realloc(r->finding, room * sizeof *grown);
-        r->finding = grown;
-        r->room = room;
-    }
+    DR_ARRAY_GROW(r->finding, r->count, r->room);
     struct dr_finding *f = &r->finding[r->count++];
     *f = (struct dr_finding){.is_issue = is_issue, .count = count, .details = details};
     dr_copy_text(f->type, sizeof f->type, type);
@@ -158,27 +155,20 @@ json_t *dr_health_json(const struct dr_health_report *r)
     json_t *issues = json_array();
     json_t *warnings = json_array();
     json_t *advice = json_array();
-    int bad = false;
-    for (uint32_t i = 0; bad == 0 && i < r->count; i++) {
+    for (uint32_t i = 0; i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
-        bad |= json_array_append_new(f->is_issue ? issues : warnings,
-                                     json_pack("{s:s, s:I, s:O, s:s}", "type", f->type, "count",
-                                               (json_int_t)f->count, "details", f->details,
-                                               "advice", f->advice));
-        bad |= json_array_append_new(advice, json_sprintf("%s: %s", f->type, f->advice));
+        dr_json_push(f->is_issue ? &issues : &warnings,
+                     json_pack("{s:s, s:I, s:O, s:s}", "type", f->type, "count",
+                               (json_int_t)f->count, "details", f->details, "advice", f->advice));
+        dr_json_push(&advice, json_sprintf("%s: %s", f->type, f->advice));
     }
-    if (bad == 0 && r->count == 0) {
-        bad |= json_array_append_new(advice, json_string("nothing to do"));
+    if (r->count == 0) {
+        dr_json_push(&advice, json_string("nothing to do"));
     }
-    json_t *j = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "overall_status",
-                          r->is_healthy ? "healthy" : "unhealthy", "timestamp",
-                          dr_wall_text(r->at, at, sizeof at), "checks", checks_json(r), "issues",
-                          issues, "warnings", warnings, "recommendations", advice);
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
-    }
-    return j;
+    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "overall_status",
+                     r->is_healthy ? "healthy" : "unhealthy", "timestamp",
+                     dr_wall_text(r->at, at, sizeof at), "checks", checks_json(r), "issues", issues,
+                     "warnings", warnings, "recommendations", advice);
 }
 
 /* --- text --------------------------------------------------------------------------------------

@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/custody.h"
-#include "engine/operation/steer.h"
 #include "engine/secrecy/secrecy.h"
 #include "tables/health/manticore.h"
 

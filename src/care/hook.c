@@ -161,10 +161,8 @@ static int start_program(char *const *word, int input, pid_t *pid_out)
     bad |= posix_spawnattr_setpgroup(&how, 0);
     bad |= posix_spawnattr_setflags(&how, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
                                               POSIX_SPAWN_SETPGROUP);
-    char **variables = copy_user_environment();
-    bad |= variables == NULL;
+    DR_AUTO(free) char **variables = copy_user_environment();
     int failed = bad != 0 ? ENOMEM : posix_spawnp(pid_out, word[0], &files, &how, word, variables);
-    dr_free(variables);
     (void)posix_spawnattr_destroy(&how);
     (void)posix_spawn_file_actions_destroy(&files);
     return failed;

@@ -16,7 +16,6 @@
 #include "care/policy/policy.h"
 #include "engine/expiry/erasures.h"
 #include "engine/operation/show.h"
-#include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
 #include "engine/queue/watch.h"
@@ -69,7 +68,7 @@ enum dr_code dr_notifier_check(const json_t *config, struct dr_err *err)
 static bool load(struct dr_notifier *n)
 {
     struct dr_err err = {0};
-    json_t *state = NULL;
+    DR_AUTO(json) json_t *state = NULL;
     enum dr_code rc = dr_queue_load_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, &state, &err);
     if (rc != DR_OK) {
         dr_log_err(n->log, DR_LOG_WARN, "unsent notifications cannot be read", &err);
@@ -84,7 +83,6 @@ static bool load(struct dr_notifier *n)
     json_decref(n->seen);
     n->seen = json_incref(json_object_get(state, "seen"));
     dr_outbox_load(&n->outbox, state);
-    json_decref(state);
     return true;
 }
 
@@ -94,8 +92,9 @@ static void save(struct dr_notifier *n)
     if (!n->is_unsaved || !dr_queue_is_leader(n->queue)) {
         return;
     }
+    DR_AUTO(json)
     json_t *state = json_pack("{s:I, s:O*}", "since", (json_int_t)n->since, "seen", n->seen);
-    char *text = dr_outbox_store(&n->outbox, state) != 0 ? NULL : dr_json_text(state);
+    DR_AUTO(free) char *text = dr_outbox_store(&n->outbox, state) != 0 ? NULL : dr_json_text(state);
     enum dr_code rc = text == NULL
                           ? dr_fail_text(&err)
                           : dr_queue_save_document(n->queue, DR_DOCUMENT_NOTIFICATIONS, text, &err);
@@ -103,8 +102,6 @@ static void save(struct dr_notifier *n)
         dr_log_err(n->log, DR_LOG_WARN, "notifications may be repeated after a restart", &err);
     }
     n->is_unsaved = rc != DR_OK && dr_queue_is_shared(n->queue);
-    dr_free(text);
-    json_decref(state);
 }
 
 static bool is_blocked(const struct dr_op *op)

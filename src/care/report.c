@@ -9,10 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "archive/archive.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_build.h"
 #include "base/mem.h"
+#include "base/words.h"
 #include "care/account.h"
 #include "engine/custody/certificate.h"
 #include "engine/custody/inventory.h"
@@ -50,12 +51,6 @@ static int set_number(json_t *j, const char *key, uint64_t n)
     return json_object_set_new(j, key, json_integer(n > INT64_MAX ? INT64_MAX : (json_int_t)n));
 }
 
-static int set_when(json_t *j, const char *key, dr_wall_ms at)
-{
-    char text[WHEN_BYTES];
-    return set_text(j, key, at == 0 ? NULL : dr_wall_text(at, text, sizeof text));
-}
-
 static int set_took(json_t *j, uint64_t ms)
 {
     char text[HMS_BYTES];
@@ -76,19 +71,13 @@ static json_t *notes_of(const json_t *summary)
     size_t i;
     const json_t *part;
     json_t *notes = json_array();
-    int bad = 0;
     json_array_foreach(json_object_get(summary, "parts"), i, part)
     {
         const char *warning = dr_json_get_text(part, "warning");
         const char *name = dr_json_get_text(part, "collection");
-        if (warning != NULL && bad == 0) {
-            bad = json_array_append_new(notes,
-                                        json_sprintf("%s: %s", name == NULL ? "" : name, warning));
+        if (warning != NULL) {
+            dr_json_push(&notes, json_sprintf("%s: %s", dr_or_empty(name), warning));
         }
-    }
-    if (bad != 0) {
-        json_decref(notes);
-        return NULL;
     }
     return notes;
 }
@@ -119,7 +108,7 @@ static int set_archive(json_t *j, const struct dr_queue *q, const struct dr_op *
     json_t *archive = json_object();
     int bad = set_text(archive, "path", path);
     bad |= set_number(archive, "bytes", a->total.archive_bytes);
-    bad |= set_when(archive, "until", op->archive_until);
+    bad |= json_object_set_new(archive, "until", dr_json_time(op->archive_until));
     return json_object_set_new(j, "archive", archive) | bad;
 }
 
@@ -175,8 +164,8 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= set_text(j, "status", dr_op_status_name(op->status));
     bad |= set_text(j, "reason", op->wish_reason[0] == '\0' ? NULL : op->wish_reason);
     bad |= set_text(j, "waiting", op->waiting[0] == '\0' ? NULL : op->waiting);
-    bad |= set_when(j, "started", op->started_at);
-    bad |= set_when(j, "ended", op->ended_at);
+    bad |= json_object_set_new(j, "started", dr_json_time(op->started_at));
+    bad |= json_object_set_new(j, "ended", dr_json_time(op->ended_at));
     bad |= set_took(j, took_of(op));
     bad |= set_number(j, "erased", op->source_op != 0 ? 0 : op->items_done);
     bad |= set_number(j, "put_back", op->source_op != 0 ? op->items_done : op->items_undone);
@@ -203,15 +192,12 @@ enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out, struc
     DR_AUTO(sources) struct sources s = {0};
     *out = NULL;
     DR_TRY(read_sources(q, op_id, &s, err));
-    json_t *j = json_object();
-    enum dr_code rc = DR_OK;
+    DR_AUTO(json) json_t *j = json_object();
     if (fill_op(j, q, &s) != 0) {
-        json_decref(j);
-        rc = dr_fail_text(err);
-    } else {
-        *out = j;
+        return dr_fail_text(err);
     }
-    return rc;
+    *out = json_incref(j);
+    return DR_OK;
 }
 
 static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
@@ -291,8 +277,8 @@ static int fill_plan(json_t *j, const json_t *summary, const struct dr_account *
     }
     bad |= json_object_set_new(j, "dry_run", json_true());
     bad |= set_text(j, "status", "planned");
-    bad |= set_when(j, "started", now - (dr_wall_ms)took_ms);
-    bad |= set_when(j, "ended", now);
+    bad |= json_object_set_new(j, "started", dr_json_time(now - (dr_wall_ms)took_ms));
+    bad |= json_object_set_new(j, "ended", dr_json_time(now));
     bad |= set_took(j, took_ms);
     bad |= set_account(j, a);
     bad |= set_number(j, "held", dr_json_get_count(summary, "held"));

@@ -321,7 +321,7 @@ static void log_report(struct dr_scheduler *t, const struct dr_health_report *r)
 static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     struct dr_err err = {0};
-    json_t *did = NULL;
+    DR_AUTO(json) json_t *did = NULL;
     if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, &did, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "recovery failed", &err);
         return;
@@ -332,7 +332,6 @@ static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
         dr_log(t->config.log, DR_LOG_INFO, "recovery", "recovered=%zu failed=%zu", recovered,
                failed);
     }
-    json_decref(did);
 }
 
 static void look(struct dr_scheduler *t)
@@ -357,7 +356,7 @@ static void look(struct dr_scheduler *t)
 static void clean(struct dr_scheduler *t, uint32_t what)
 {
     struct dr_err err = {0};
-    json_t *did = NULL;
+    DR_AUTO(json) json_t *did = NULL;
     if (dr_cleanup_run(t->config.queue, t->config.context, what, &t->schedule.ages, false,
                        by_drover, &did, &err) != DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "cleanup failed", &err);
@@ -369,7 +368,6 @@ static void clean(struct dr_scheduler *t, uint32_t what)
         dr_log(t->config.log, failed > 0 ? DR_LOG_WARN : DR_LOG_INFO, "cleanup",
                "cleaned=%lld failed=%zu", (long long)cleaned, failed);
     }
-    json_decref(did);
 }
 
 static void restore_quorums(struct dr_scheduler *t)

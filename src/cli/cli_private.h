@@ -21,6 +21,7 @@
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/plan/columns.h"
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 #include "engine/request/request.h"
@@ -96,6 +97,9 @@ void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 void dr_cli_put_text(struct dr_str *s);
+/* Prints a table with one row for each member of `list`. */
+void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
+                        dr_print_row_fn *fill);
 /* The n-th word as the number of an operation or step. */
 DR_MUST enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out,
                                struct dr_err *err);

@@ -15,9 +15,8 @@ enum { KEY_TEXT_BYTES = 300 };
 /* "/collections/NAME" and what follows it. */
 static void make_path(const struct dr_cli *c, const char *behind, char **out)
 {
-    struct dr_str path;
+    struct dr_str path = {0};
     uint64_t timeout = dr_args_u64(c->args, "timeout", 0);
-    dr_str_init(&path);
     dr_str_add(&path, "/collections/");
     dr_str_add_percent(&path, c->word[0]);
     dr_str_add(&path, behind);
@@ -75,18 +74,17 @@ static enum dr_code conclude(struct dr_cli *c, json_t *result, const char *sente
 
 enum dr_code dr_cli_collection_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     json_t *item;
     size_t i;
     DR_TRY(dr_cli_remote(c, "GET", "/collections", NULL, &result, err));
     if (c->is_json) {
-        return dr_cli_put_json(result, err);
+        return dr_cli_put_json(json_incref(result), err);
     }
     json_array_foreach(json_object_get(result, "collections"), i, item)
     {
         (void)printf("%s\n", dr_json_get_text_or(item, "name", "?"));
     }
-    json_decref(result);
     return DR_OK;
 }
 
@@ -185,8 +183,6 @@ enum dr_code dr_cli_collection_show(struct dr_cli *c, int *exit_out, struct dr_e
     DR_TRY(ask(c, "GET", "/cluster", NULL, &cluster, err));
     if (c->is_json) {
         DR_TRY(ask(c, "GET", "/sharding/promotions", NULL, &promotions, err));
-    }
-    if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_pack("{s:O, s:O, s:O}", "info", info, "cluster", cluster,
                                          "promotions", promotions),
                                err));
@@ -273,7 +269,7 @@ static void print_routes(const json_t *list)
 
 enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     json_t *ids = NULL;
     const char *key = dr_args_text(c->args, "shard-key", NULL);
     DR_TRY(dr_cli_ids(c, &ids, err));
@@ -290,10 +286,9 @@ enum dr_code dr_cli_collection_route(struct dr_cli *c, int *exit_out, struct dr_
     }
     DR_TRY(ask(c, "POST", "/route", body, &result, err));
     if (c->is_json) {
-        return dr_cli_put_json(result, err);
+        return dr_cli_put_json(json_incref(result), err);
     }
     print_routes(result);
-    json_decref(result);
     return DR_OK;
 }
 
@@ -332,7 +327,7 @@ static enum dr_code drop_key(struct dr_cli *c, const char *key, struct dr_err *e
 enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     char text[KEY_TEXT_BYTES];
-    json_t *result = NULL;
+    DR_AUTO(json) json_t *result = NULL;
     json_t *item;
     size_t i;
     const char *create = dr_args_text(c->args, "create", NULL);
@@ -348,12 +343,11 @@ enum dr_code dr_cli_collection_keys(struct dr_cli *c, int *exit_out, struct dr_e
     }
     DR_TRY(ask(c, "GET", "/shards", NULL, &result, err));
     if (c->is_json) {
-        return dr_cli_put_json(result, err);
+        return dr_cli_put_json(json_incref(result), err);
     }
     json_array_foreach(json_object_get(result, "shard_keys"), i, item)
     {
         (void)printf("%s\n", print_key(json_object_get(item, "key"), text, sizeof text));
     }
-    json_decref(result);
     return DR_OK;
 }

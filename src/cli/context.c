@@ -85,6 +85,16 @@ void dr_cli_say(const struct dr_cli *c, const char *fmt, ...)
     (void)fputc('\n', stderr);
 }
 
+void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
+                        dr_print_row_fn *fill)
+{
+    DR_AUTO(str) struct dr_str out = {0};
+    dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
+    if (out.len > 0) {
+        (void)fputs(out.data + 1, stdout); /* without the table's empty first line */
+    }
+}
+
 enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 {
     if (j == NULL) {

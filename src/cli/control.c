@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/secret.h"
 #include "cli/cli_private.h"
 #include "engine/custody/mark.h"
 
@@ -75,7 +74,7 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
 static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *tuning,
                                  struct dr_err *err)
 {
-    struct dr_str out;
+    struct dr_str out = {0};
     const char *key;
     json_t *value;
     if (tuning == NULL) {
@@ -84,16 +83,13 @@ static enum dr_code print_tuning(struct dr_cli *c, int64_t op_id, const json_t *
     if (c->is_json) {
         return dr_cli_put_json(json_incref((json_t *)tuning), err);
     }
-    dr_str_init(&out);
     dr_str_addf(&out, "tuning of operation %lld:\n", (long long)op_id);
     json_object_foreach((json_t *)tuning, key, value)
     {
         if (json_is_string(value)) {
             dr_str_addf(&out, "  %-18s%s\n", key, json_string_value(value));
-            continue;
-        }
-        DR_AUTO(free) char *text = json_is_array(value) ? dr_json_text(value) : NULL;
-        if (json_is_array(value)) {
+        } else if (json_is_array(value)) {
+            DR_AUTO(free) char *text = dr_json_text(value);
             dr_str_addf(&out, "  %-18s%s\n", key, text != NULL ? text : "?");
         } else {
             dr_str_addf(&out, "  %-18s%.10g\n", key, json_number_value(value));

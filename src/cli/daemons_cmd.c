@@ -38,7 +38,6 @@ static void print_table(struct dr_cli *c, json_t *list)
                                                {"STATE", false, 0},
                                                {"LAST SEEN", true, 0},
                                                {"OPERATIONS", false, 0}};
-    struct dr_str out = {0};
     if (json_array_size(list) == 0) {
         dr_cli_say(
             c, "%s",
@@ -47,11 +46,7 @@ static void print_table(struct dr_cli *c, json_t *list)
                 : "a data folder has one owner; several daemons need --state (docs/daemons.md)");
         return;
     }
-    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
-                     list, &out);
-    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-    dr_str_clear(&out);
-    dr_cli_put_text(&out);
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_row);
 }
 
 enum dr_code dr_cli_daemons(struct dr_cli *c, int *exit_out, struct dr_err *err)

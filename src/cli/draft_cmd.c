@@ -108,9 +108,8 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
     DR_TRY(dr_draft_check_maps(query, &result, &text, err));
-    enum dr_code rc = DR_OK;
     if (c->is_json) {
-        rc = dr_cli_put_json(json_incref(result), err);
+        DR_TRY(dr_cli_put_json(json_incref(result), err));
     } else {
         dr_cli_put_text(&text);
     }
@@ -122,7 +121,7 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
             "correct the map, or say why a table or TABLE.COLUMN stays out: not_personal: {STORE: "
             "{TABLE: REASON}}");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Fills the arrays that `query` points to. */

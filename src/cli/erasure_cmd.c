@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "care/notify.h"
 #include "cli/served.h"
-#include "engine/custody/custody.h"
 #include "engine/draft.h"
 #include "engine/expiry/erasures.h"
 #include "engine/expiry/expiry.h"

@@ -8,7 +8,6 @@
 #include "base/json_build.h"
 #include "care/report.h"
 #include "cli/remote_private.h"
-#include "cli/served.h"
 
 /* --- the arguments ---------------------------------------------------------------------------- */
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "care/health.h"
 #include "cli/erasure_cmd.h"
@@ -120,9 +119,8 @@ static enum dr_code rules_of(struct dr_cli *c, struct dr_alert_rules *rules, str
 enum dr_code dr_cli_alerts_rules(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     struct dr_alert_rules rules;
-    struct dr_str out;
+    struct dr_str out = {0};
     DR_TRY(rules_of(c, &rules, err));
-    dr_str_init(&out);
     dr_alerts_prometheus(&rules, &out);
     dr_cli_put_text(&out);
     return DR_OK;

@@ -44,10 +44,9 @@ enum dr_code dr_cli_version(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_str out;
+    DR_AUTO(str) struct dr_str out = {0};
     uint32_t used = 0;
     const struct dr_command *command = dr_command_find(c->word, c->word_count, &used);
-    dr_str_init(&out);
     if (command != NULL) {
         dr_help_command(command, &out);
     } else if (c->word_count == 0) {
@@ -55,7 +54,6 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
     } else if (c->word_count == 1 && strcmp(c->word[0], "all") == 0) {
         dr_help_all(&out);
     } else if (c->word_count > 1 || !dr_help_group(c->word[0], &out)) {
-        dr_str_fini(&out);
         return dr_command_unknown(c->word, c->word_count, err);
     }
     dr_cli_put_text(&out);
@@ -64,12 +62,10 @@ enum dr_code dr_cli_help(struct dr_cli *c, int *exit_out, struct dr_err *err)
 
 enum dr_code dr_cli_manual(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_str out;
-    dr_str_init(&out);
+    DR_AUTO(str) struct dr_str out = {0};
     if (c->word_count == 0) {
         dr_help_manual(&out);
     } else if (!dr_help_group_manual(c->word[0], &out)) {
-        dr_str_fini(&out);
         return dr_fail(err, DR_USAGE, "\"%.60s\" is not a group of commands, such as sql or table",
                        c->word[0]);
     }

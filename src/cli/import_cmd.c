@@ -42,14 +42,14 @@ static bool fill_row(void *answer, uint64_t row, struct dr_str *cell)
     return true;
 }
 
-static enum dr_code print_table(json_t *answer)
+static void print_table(json_t *answer)
 {
     static const struct dr_column columns[] = {
         {"OP", true, 0},          {"WAS", true, 0},
         {"RESULT", false, 0},     {"TARGET", false, TARGET_WIDTH_MAX},
         {"STATUS", false, 0},     {"ITEMS", true, 0},
         {"KEPT UNTIL", false, 0}, {"STORE", false, 0}};
-    struct dr_str out = {0};
+    DR_AUTO(str) struct dr_str out = {0};
     dr_print_columns(columns, sizeof columns / sizeof columns[0],
                      dr_json_get_length(answer, "archives"), fill_row, answer, &out);
     dr_str_addf(&out, "\n%lld %s, %lld known already, %lld failed\n",
@@ -57,9 +57,6 @@ static enum dr_code print_table(json_t *answer)
                 dr_json_get_flag(answer, "dry_run") ? "to import" : "imported",
                 dr_json_get_integer(answer, "known"), dr_json_get_integer(answer, "failed"));
     (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-    dr_str_clear(&out);
-    dr_cli_put_text(&out);
-    return DR_OK;
 }
 
 static void print_remark(const char *prefix, const json_t *remark)
@@ -135,16 +132,19 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
                                 .archive_url = c->context.archive_url,
                                 .by = c->who,
                                 .is_dry_run = dr_args_has(c->args, "dry-run")};
-    json_t *answer = NULL;
+    DR_AUTO(json) json_t *answer = NULL;
     DR_TRY(open_queue(c, &request, err));
     DR_TRY(dr_custody_import(c->queue, &request, &answer, err));
     const json_t *list = json_object_get(answer, "archives");
     *exit_out = (int)exit_of(answer);
-    enum dr_code rc = c->is_json ? dr_cli_put_json(json_incref(answer), err) : print_table(answer);
+    if (c->is_json) {
+        DR_TRY(dr_cli_put_json(json_incref(answer), err));
+    } else {
+        print_table(answer);
+    }
     (void)fflush(stdout);
     for (size_t i = 0; i < json_array_size(list); i++) {
         print_remarks(c, json_array_get(list, i));
     }
-    json_decref(answer);
-    return rc;
+    return DR_OK;
 }

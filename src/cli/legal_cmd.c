@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "cli/served.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/shared.h"
@@ -146,16 +145,11 @@ static void print_list(json_t *list)
                                                {"ITEMS", true, 0},
                                                {"STORE", false, 0},
                                                {"SELECTION", false, 0}};
-    struct dr_str out = {0};
     if (json_array_size(list) == 0) {
         (void)puts("no legal holds");
         return;
     }
-    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
-                     list, &out);
-    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-    dr_str_clear(&out);
-    dr_cli_put_text(&out);
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_row);
 }
 
 enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -179,15 +173,14 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
 
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
                                  c->who, &record, err));
     if (c->is_json) {
-        return dr_cli_put_json(record, err);
+        return dr_cli_put_json(json_incref(record), err);
     }
     (void)printf("legal hold %s is released; the next run may delete what it held\n",
                  dr_json_get_text(record, "name"));
-    json_decref(record);
     return DR_OK;
 }

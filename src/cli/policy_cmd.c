@@ -8,8 +8,6 @@
 
 #include "base/instant.h"
 #include "base/json_build.h"
-#include "cli/remote_private.h"
-#include "cli/served.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/policies.h"
@@ -210,7 +208,6 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
                                  const struct dr_column *columns, dr_print_row_fn *fill,
                                  struct dr_err *err)
 {
-    struct dr_str out = {0};
     json_t *list = json_object_get(answer, key);
     size_t count = 0;
     if (c->is_json || answer == NULL) {
@@ -222,14 +219,9 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
     if (json_array_size(list) == 0) {
         dr_cli_say(c, "there are no %s", key);
     } else {
-        dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
-    }
-    if (out.len > 0) {
-        (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-        dr_str_clear(&out);
+        dr_cli_put_columns(columns, count, list, fill);
     }
     json_decref(answer);
-    dr_cli_put_text(&out);
     return DR_OK;
 }
 

@@ -8,7 +8,6 @@
 #include "base/json_build.h"
 #include "care/notify.h"
 #include "cli/policy_cmd.h"
-#include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/policies.h"

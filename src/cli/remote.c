@@ -68,7 +68,7 @@ static enum dr_code make_authorization(const struct dr_cli *c, char **out, struc
 {
     const char *file = dr_args_text(c->args, "token-file", NULL);
     const char *variable = getenv("DROVER_TOKEN");
-    char *token = NULL;
+    DR_AUTO(secret) char *token = NULL;
     *out = NULL;
     if (file != NULL) {
         DR_TRY(dr_cli_read_token("token-file", file, &token, err));
@@ -77,10 +77,6 @@ static enum dr_code make_authorization(const struct dr_cli *c, char **out, struc
         return DR_OK;
     }
     *out = dr_asprintf("Bearer %s", token != NULL ? token : variable);
-    if (token != NULL) {
-        explicit_bzero(token, strlen(token));
-        dr_free(token);
-    }
     return DR_OK;
 }
 

@@ -8,7 +8,6 @@
 #include "care/report.h"
 #include "cli/served.h"
 #include "engine/custody/certificate.h"
-#include "engine/job/job.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
 #include "engine/undo/conflicts.h"
@@ -117,17 +116,16 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
 {
     struct dr_err err = {0};
     DR_AUTO(str) struct dr_str out = {0};
-    struct dr_account *a = NULL;
+    DR_AUTO(account) struct dr_account *a = NULL;
     if (c->is_quiet || c->is_json) {
         return;
     }
     /* Errors are ignored here, because the final status line follows anyway. */
     struct dr_op op;
     const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
-    json_t *conflicts = NULL;
+    DR_AUTO(json) json_t *conflicts = NULL;
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
         dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
-        json_decref(conflicts);
     } else if (!dr_certificate_print(c->queue, op_id, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
         dr_account_print(a, has_op ? op.store_url : NULL, has_op ? op.kind : "", ROWS_SHOWN, &out);
@@ -140,7 +138,6 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         dr_space_print(summary, &op, "", &out);
     }
     (void)fputs(dr_str_text(&out), stderr);
-    dr_account_destroy(a);
 }
 
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id)
@@ -200,7 +197,7 @@ static void log_chunks(struct dr_cli *c, const json_t *chunks)
 void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
 {
     struct dr_err err = {0};
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     if (c->log == NULL || c->served != NULL) {
         return;
     }
@@ -212,7 +209,6 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan)
         return;
     }
     log_chunks(c, json_object_get(summary, "chunks"));
-    json_decref(summary);
 }
 
 enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_err *err)

@@ -64,15 +64,14 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
 static enum dr_code dry_run(struct dr_cli *c, const struct dr_rollback *r, int *exit_out,
                             struct dr_err *err)
 {
-    json_t *preview = NULL;
+    DR_AUTO(json) json_t *preview = NULL;
     struct dr_str out = {0};
     DR_TRY(dr_rollback_preview(r, DR_RESTORE_DRY_RUN, &preview, &c->place, err));
     *exit_out = dr_json_get_flag(preview, "complete") ? DR_EXIT_DONE : DR_EXIT_BLOCKED;
     if (c->is_json) {
-        return dr_cli_put_json(preview, err);
+        return dr_cli_put_json(json_incref(preview), err);
     }
     dr_rollback_print_preview(preview, &out);
-    json_decref(preview);
     dr_cli_put_text(&out);
     return DR_OK;
 }

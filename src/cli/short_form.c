@@ -7,7 +7,6 @@
 #include "base/secret.h"
 #include "cli/job_private.h"
 #include "cli/remote_private.h"
-#include "engine/draft.h"
 
 enum { SECONDS_PER_HOUR = 3600, SECONDS_PER_MINUTE = 60, WHEN_BYTES = 40, URL_BYTES = 512 };
 
@@ -39,9 +38,8 @@ static enum dr_code build_job(const struct dr_cli *c, struct dr_draft *d, struct
                : check_required(c, err));
     DR_TRY(dr_cli_fill_job(c, d->given, d->job, err));
     json_t *words = NULL;
-    enum dr_code rc = DR_OK;
-    if (form->takes_words && (rc = dr_cli_take_words(c, &words, err)) != DR_OK) {
-        return rc;
+    if (form->takes_words) {
+        DR_TRY(dr_cli_take_words(c, &words, err));
     }
     if (form->name_key != NULL &&
         json_object_set_new(d->job, form->name_key,

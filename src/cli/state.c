@@ -7,9 +7,7 @@
 #include "base/named.h"
 #include "base/text.h"
 #include "cli/cli_private.h"
-#include "engine/import/migrate.h"
 #include "engine/queue/legal_holds.h"
-#include "engine/queue/migrate.h"
 #include "engine/queue/shared.h"
 
 /* An empty option means the data folder, whatever the variable and the configuration say. */

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/named.h"
-#include "base/text.h"
 #include "cli/cli_private.h"
 #include "engine/import/migrate.h"
 #include "engine/queue/migrate.h"

@@ -22,16 +22,11 @@ static void print_table(json_t *list)
 {
     static const struct dr_column columns[] = {
         {"NAME", false, 0}, {"URL", false, 0}, {"STATE", false, 0}};
-    struct dr_str out = {0};
     if (json_array_size(list) == 0) {
         (void)puts("no stores; name them under \"stores\" in the configuration");
         return;
     }
-    dr_print_columns(columns, sizeof columns / sizeof columns[0], json_array_size(list), fill_row,
-                     list, &out);
-    (void)fputs(dr_str_text(&out) + 1, stdout); /* without the table's empty first line */
-    dr_str_clear(&out);
-    dr_cli_put_text(&out);
+    dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_row);
 }
 
 enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_build.h"
 #include "cli/served.h"
 #include "engine/option_shared.h"
 #include "engine/plan/columns.h"

@@ -3,6 +3,7 @@
  * thread. */
 #include <sys/stat.h>
 
+#include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
 #include "care/draft/draft_private.h"
@@ -198,7 +199,7 @@ static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
 
 static void judge(struct check *c, const struct site *s, const json_t *table)
 {
-    json_t *columns = draft_personal_columns(table);
+    DR_AUTO(json) json_t *columns = draft_personal_columns(table);
     c->tables++;
     if (dr_json_get_flag(table, "is_placed")) {
         c->covered++;
@@ -215,7 +216,6 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
                         columns);
         dr_str_addc(c->text, '\n');
     }
-    json_decref(columns);
     for (size_t i = 0;
          !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);

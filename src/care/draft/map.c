@@ -3,6 +3,7 @@
  * without a foreign key. What cannot be judged goes under "review". Any thread. */
 #include <ctype.h>
 
+#include "base/json_build.h"
 #include "base/named.h"
 #include "care/draft/draft_private.h"
 
@@ -367,6 +368,7 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
 {
     const bool has_key = d->people_key != NULL;
     bool is_owned = is_people;
+    DR_AUTO(free)
     char *by_key = has_key ? dr_asprintf("%s.%s", d->people_place, d->people_key) : NULL;
     for (size_t i = 0; i < json_array_size(columns_of(table)); i++) {
         json_t *column = json_array_get(columns_of(table), i);
@@ -399,7 +401,6 @@ static bool find_terms(struct drafter *d, const json_t *table, bool is_people, s
         }
         dr_str_addc(terms, '\n');
     }
-    dr_free(by_key);
     return is_owned;
 }
 

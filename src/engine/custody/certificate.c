@@ -335,7 +335,7 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
     struct dr_err ignored = {0};
     const char *key;
     json_t *value;
-    json_t *facts = NULL;
+    DR_AUTO(json) json_t *facts = NULL;
     if (dr_certificate_read(q, op_id, &facts, &ignored) != DR_OK || facts == NULL) {
         return false;
     }
@@ -355,6 +355,5 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
         dr_print_cell(out, text_of(value, word), 0, false);
         dr_str_addc(out, '\n');
     }
-    json_decref(facts);
     return true;
 }

@@ -218,13 +218,18 @@ enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, 
     const struct dr_mark_place owner = {op->origin.archive_url, op->origin.installation,
                                         PATIENT_MS};
     bool is_own = false;
-    enum dr_code rc = DR_OK;
-    if (owner.location[0] == '\0' || (rc = refuse_copy(q, err)) != DR_OK ||
-        owner.installation[0] == '\0' ||
-        (rc = dr_queue_is_own_installation(q, owner.installation, &is_own, err)) != DR_OK ||
-        is_own) {
-        return rc;
+    if (owner.location[0] == '\0') {
+        return DR_OK;
     }
+    DR_TRY(refuse_copy(q, err));
+    if (owner.installation[0] == '\0') {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_is_own_installation(q, owner.installation, &is_own, err));
+    if (is_own) {
+        return DR_OK;
+    }
+    enum dr_code rc = DR_OK;
     if ((rc = dr_mark_load(&owner, &(struct dr_mark){0}, err)) == DR_OK &&
         (rc = find_manifest(q, op, err)) == DR_OK) {
         return dr_fail(

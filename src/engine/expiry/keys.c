@@ -134,9 +134,7 @@ enum dr_code dr_custody_remove_old_keys(struct dr_queue *q, const struct dr_expi
 
 static enum dr_code list_op(void *ids, const struct dr_op *op, struct dr_err *err)
 {
-    return has_key_in_bucket(op) && json_array_append_new(ids, json_integer(op->id)) != 0
-               ? dr_fail_text(err)
-               : DR_OK;
+    return has_key_in_bucket(op) ? dr_json_add(ids, json_integer(op->id), err) : DR_OK;
 }
 
 /* The archive may have expired meanwhile, and its key must not come back. */

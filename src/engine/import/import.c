@@ -324,13 +324,12 @@ static enum dr_code take_new(const struct import *x, struct candidate *c, struct
     if (!is_in_place && !is_free && !x->may_renumber) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
     if (!is_in_place) {
         c->op_id = is_free ? c->source->op_id : 0;
-        rc = copy_in(x, c, err);
+        DR_TRY(copy_in(x, c, err));
     }
     c->result = IMPORTED;
-    return rc != DR_OK || x->request->is_dry_run ? rc : store(x, c, is_in_place, err);
+    return x->request->is_dry_run ? DR_OK : store(x, c, is_in_place, err);
 }
 
 /* Other machines cannot read this data folder. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a manifest, which may come from anywhere, into what the queue keeps about an operation.
  * Any thread. */
-#include "engine/custody/custody.h"
 #include "engine/import/past_private.h"
 #include "engine/secrecy/secrecy.h"
 

@@ -172,20 +172,21 @@ static enum dr_code count_doubtful(struct dr_archive_reader *r, uint64_t n, uint
 static enum dr_code count_items(struct dr_archive_reader *r, uint64_t known_frames,
                                 struct dr_past_step *s, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     s->done = 0;
     s->frames = known_frames;
     for (uint64_t n = known_frames; n < dr_archive_frame_count(r); n++) {
         const struct dr_archive_frame f = dr_archive_frame_at(r, n);
         s->frames = f.deleted + f.stayed > 0 ? n + 1 : s->frames;
     }
-    for (uint64_t n = 0; rc == DR_OK && s->plan.kind == DR_STEP_ERASE && n < s->frames; n++) {
+    for (uint64_t n = 0; s->plan.kind == DR_STEP_ERASE && n < s->frames; n++) {
         const struct dr_archive_frame f = dr_archive_frame_at(r, n);
         s->done += f.deleted;
-        rc = f.deleted + f.stayed == 0 ? count_doubtful(r, n, &s->done, err) : DR_OK;
+        if (f.deleted + f.stayed == 0) {
+            DR_TRY(count_doubtful(r, n, &s->done, err));
+        }
     }
     s->undone = 0;
-    return rc;
+    return DR_OK;
 }
 
 /* ---- segments ---- */

@@ -72,14 +72,11 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
-    enum dr_code rc = DR_OK;
-    if (out->request != NULL) {
-        out->request->is_preview = purpose == TO_PREVIEW;
-        out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
-        dr_sqldb_catalog_begin();
-        rc = dr_job_plan(&rules, context, out, &place, err);
-        dr_sqldb_catalog_end();
-    }
+    out->request->is_preview = purpose == TO_PREVIEW;
+    out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
+    dr_sqldb_catalog_begin();
+    const enum dr_code rc = dr_job_plan(&rules, context, out, &place, err);
+    dr_sqldb_catalog_end();
     return rc;
 }
 

@@ -299,13 +299,13 @@ static enum dr_code make_texts(const struct dr_prepared *p, const char *asked, s
 {
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
-    bool has_failed = json_object_set_new(summary, DR_ASKED_KEY, json_string(asked)) != 0;
+    dr_json_put(&summary, DR_ASKED_KEY, json_string(asked));
     DR_AUTO(json) json_t *tuning = dr_tuning_to_json(&p->request->tuning);
     t->request = dr_request_json_text(p->request);
     t->summary = dr_json_text(summary);
-    t->tuning = tuning != NULL ? dr_json_text(tuning) : NULL;
-    has_failed = has_failed || t->request == NULL || t->summary == NULL || t->tuning == NULL;
-    return has_failed ? dr_fail_text(err) : DR_OK;
+    t->tuning = dr_json_text(tuning);
+    return t->request == NULL || t->summary == NULL || t->tuning == NULL ? dr_fail_text(err)
+                                                                         : DR_OK;
 }
 
 /* Shared state gets *** for each password, which stays in this process's memory. */

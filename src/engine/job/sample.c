@@ -164,9 +164,7 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
     struct dr_range range = spec.range;
     if (json_object_get(w->walked, range.collection) == NULL) {
         (void)dr_sample_begin_table(w->sample, dr_plan_part_count(w->prepared->plan));
-        if (json_object_set_new_nocheck(w->walked, range.collection, json_true()) != 0) {
-            return dr_fail_text(err);
-        }
+        (void)json_object_set_new_nocheck(w->walked, range.collection, json_true());
     }
     if (w->has_temporary && range.access == DR_BY_INDEX) { /* the index may not exist yet */
         range.access = DR_BY_SCAN;

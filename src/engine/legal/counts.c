@@ -248,14 +248,15 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
                               struct dr_err *err)
 {
     struct connection c = {0};
-    json_t *active = NULL, *saved = NULL;
-    enum dr_code rc = list_active(q, &active, err);
-    if (rc == DR_OK && json_array_size(active) > 0) {
-        rc = dr_queue_load_document(q, DR_DOCUMENT_LEGAL_HOLDS, &saved, err);
-        rc = rc == DR_INPUT ? DR_OK : rc; /* a damaged document is written anew */
-    }
+    DR_AUTO(json) json_t *active = NULL;
+    DR_AUTO(json) json_t *saved = NULL;
     *out = json_object();
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(active); i++) {
+    DR_TRY(list_active(q, &active, err));
+    if (json_array_size(active) > 0) {
+        const enum dr_code rc = dr_queue_load_document(q, DR_DOCUMENT_LEGAL_HOLDS, &saved, err);
+        DR_TRY(rc == DR_INPUT ? DR_OK : rc); /* a damaged document is written anew */
+    }
+    for (size_t i = 0; i < json_array_size(active); i++) {
         const json_t *one = json_array_get(active, i);
         json_t *state = json_object();
         (void)json_object_update(state, json_object_get(saved, dr_json_get_text(one, "mark")));
@@ -266,13 +267,10 @@ enum dr_code dr_legal_recount(struct dr_queue *q, bool asks_stores, json_t **out
         dr_json_put(out, dr_json_get_text(one, "mark"), state);
     }
     DR_AUTO(free)
-    char *text =
-        rc == DR_OK && asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : NULL;
+    char *text = asks_stores && json_object_size(*out) > 0 ? dr_json_text(*out) : NULL;
     if (text != NULL && dr_queue_save_document(q, DR_DOCUMENT_LEGAL_HOLDS, text, err) != DR_OK) {
         dr_err_clear(err); /* a full disk must not hide the report */
     }
     dr_store_close(c.store);
-    json_decref(saved);
-    json_decref(active);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -9,7 +9,6 @@
 #include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/legal/legal_private.h"
-#include "sql/table/table.h"
 #include "store/sharded.h"
 
 enum { WHEN_BYTES = 40, REDIS_PORT = 6379 };
@@ -190,8 +189,6 @@ enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_
     }
     if (version > 0) {
         DR_TRY(dr_store_identify(store, NULL, &identity, err));
-    }
-    if (version > 0) {
         DR_TRY(legal_holds_on(q, url, identity.database, &list, err));
     }
     dr_store_set_legal_holds(store, list);

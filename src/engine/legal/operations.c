@@ -182,7 +182,7 @@ static void note_tables(const json_t *entries, const char *key, json_t **tables)
 static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct archives *a = arg;
-    json_t *summary = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     if (op->is_archive_expired || op->is_irreversible ||
         !legal_is_same_kind(a->url, op->store_url) ||
         dr_job_read_summary(a->queue, op->id, &summary, NULL) != DR_OK) {
@@ -190,7 +190,6 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
     }
     note_tables(json_object_get(summary, "parts"), "collection", &a->tables);
     note_tables(json_object_get(json_object_get(summary, "layout"), "tree"), "table", &a->tables);
-    json_decref(summary);
     return a->tables == NULL ? dr_fail_text(err) : DR_OK;
 }
 

@@ -57,6 +57,7 @@ static json_t *describe(const json_t *selection)
     const size_t place_bytes = text.len;
     for (size_t i = 2; i < SELECTING_COUNT; i++) {
         const json_t *value = json_object_get(selection, selecting[i].name);
+        DR_AUTO(free)
         char *json = value == NULL || json_is_string(value) ? NULL : dr_json_text_in_order(value);
         if (json_is_true(value)) {
             dr_str_add(&text, ", with children");
@@ -68,7 +69,6 @@ static json_t *describe(const json_t *selection)
                         : json != NULL        ? json
                                               : "?");
         }
-        dr_free(json);
     }
     dr_str_add(&text, text.len == place_bytes ? ", all of it" : "");
     return json_string(dr_str_text(&text));
@@ -168,20 +168,21 @@ struct addition {
 static json_t *sorted_names(const json_t *value)
 {
     const size_t count = json_is_string(value) ? 1 : json_array_size(value);
-    const char **name = count == 0 || count > NAMES_MAX ? NULL : dr_calloc(count, sizeof *name);
-    bool is_good = name != NULL;
-    for (size_t i = 0; is_good && i < count; i++) {
+    if (count == 0 || count > NAMES_MAX) {
+        return NULL;
+    }
+    DR_AUTO(free) const char **name = dr_calloc(count, sizeof *name);
+    for (size_t i = 0; i < count; i++) {
         name[i] = json_string_value(json_is_string(value) ? value : json_array_get(value, i));
-        is_good = name[i] != NULL && name[i][0] != '\0';
+        if (name[i] == NULL || name[i][0] == '\0') {
+            return NULL;
+        }
     }
-    json_t *list = is_good ? json_array() : NULL;
-    if (is_good) {
-        qsort(name, count, sizeof *name, dr_compare_texts);
-    }
-    for (size_t i = 0; is_good && i < count; i++) {
+    json_t *list = json_array();
+    qsort(name, count, sizeof *name, dr_compare_texts);
+    for (size_t i = 0; i < count; i++) {
         dr_json_push(&list, json_string(name[i]));
     }
-    dr_free(name);
     return list;
 }
 

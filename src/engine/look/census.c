@@ -157,19 +157,19 @@ static void save_state(struct dr_queue *q, const struct dr_census *c, size_t nex
             dr_json_push(&damaged, json_integer(e->folder.place.op_id));
         }
     }
+    DR_AUTO(json)
     json_t *state = json_pack("{s:I, s:o}", "next", (json_int_t)next, "damaged", damaged);
+    DR_AUTO(free)
     char *text = state == NULL || json_equal(state, before) ? NULL : dr_json_text(state);
     const enum dr_code ignored =
         text == NULL ? DR_OK : dr_queue_save_document(q, document, text, NULL);
     (void)ignored;
-    dr_free(text);
-    json_decref(state);
 }
 
 static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
                                  struct dr_remote_folder **folder, struct dr_err *err)
 {
-    json_t *state = NULL;
+    DR_AUTO(json) json_t *state = NULL;
     if (dr_queue_load_document(q, document, &state, err) == DR_UNREACHABLE) {
         return DR_UNREACHABLE;
     }
@@ -193,7 +193,6 @@ static enum dr_code list_folders(struct dr_queue *q, struct dr_census *c,
         judge(&c->at[i]);
     }
     save_state(q, c, next, state);
-    json_decref(state);
     return DR_OK;
 }
 

@@ -7,10 +7,8 @@
 
 #include "archive/rows/cell.h"
 #include "base/json_build.h"
-#include "engine/custody/inventory.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
-#include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"
 
@@ -104,12 +102,11 @@ enum dr_code dr_look_query(const struct dr_rows *rows, const struct dr_look *loo
     if (look->after != NULL) {
         DR_TRY(parse_position(look->after, &out->after, err));
     }
-    enum dr_code rc = DR_OK;
     if (look->filter != NULL) {
-        rc = dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err);
+        DR_TRY(dr_json_parse("filter", look->filter, strlen(look->filter), &filter, err));
         out->filter = filter;
     }
-    return rc;
+    return DR_OK;
 }
 
 void dr_look_query_fini(struct dr_rows_query *query)

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_build.h"
 #include "engine/operation/cause.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
@@ -337,17 +338,12 @@ enum dr_code dr_explain_op(struct dr_queue *q, const struct dr_op *op, struct dr
 static json_t *lines_of(const struct dr_str *text)
 {
     json_t *lines = json_array();
-    int bad = 0;
-    for (const char *at = dr_str_text(text); bad == 0 && *at != '\0';) {
+    for (const char *at = dr_str_text(text); *at != '\0';) {
         size_t length = strcspn(at, "\n");
         DR_AUTO(free)
         char *line = dr_asprintf("%.*s", (int)length, at); /* a reason need not be UTF-8 */
-        bad |= json_array_append_new(lines, dr_show_text_json(line));
+        dr_json_push(&lines, dr_show_text_json(line));
         at += length + (at[length] == '\n' ? 1 : 0);
-    }
-    if (bad != 0) {
-        json_decref(lines);
-        return NULL;
     }
     return lines;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "archive/keys/keys.h"
+#include "base/json_build.h"
 #include "base/named.h"
 #include "engine/custody/certificate.h"
 #include "engine/operation/cause.h"
@@ -171,13 +172,6 @@ static json_t *percent_json(const struct dr_op *op)
     return json_integer((json_int_t)percent_of(op, done, total));
 }
 
-static int add_when(json_t *j, const char *key, dr_wall_ms at)
-{
-    char text[WHEN_BYTES];
-    return json_object_set_new(
-        j, key, at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text)));
-}
-
 static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
     uint64_t late = dr_json_get_count(details, "late");
@@ -198,14 +192,9 @@ static json_t *items_json(struct dr_queue *q, const struct dr_op *op, const json
 static json_t *steps_json(const struct dr_op *op)
 {
     json_t *j = json_pack("{s:I}", "total", (json_int_t)op->steps);
-    int bad = 0;
-    for (int s = 0; s < DR_S_COUNT && bad == 0; s++) {
-        bad |= json_object_set_new(j, dr_step_status_name((enum dr_step_status)s),
-                                   json_integer((json_int_t)op->count[s]));
-    }
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
+    for (int s = 0; s < DR_S_COUNT; s++) {
+        dr_json_put(&j, dr_step_status_name((enum dr_step_status)s),
+                    json_integer((json_int_t)op->count[s]));
     }
     return j;
 }
@@ -213,16 +202,6 @@ static json_t *steps_json(const struct dr_op *op)
 static enum dr_code add_child_id(void *arg, const struct dr_op *child, struct dr_err *err)
 {
     return dr_json_add(arg, json_integer(child->id), err);
-}
-
-static int add_family(struct dr_queue *q, const struct dr_op *op, json_t *j)
-{
-    struct dr_err ignored = {0};
-    json_t *ids = json_array();
-    int bad = op->has_children && dr_each_child(q, op->id, add_child_id, ids, &ignored) != DR_OK;
-    bad |= json_object_set_new(j, "parent",
-                               op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
-    return bad | json_object_set_new(j, "children", ids);
 }
 
 /* `details` are from dr_queue_details, or NULL. */
@@ -238,29 +217,29 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
                   dr_show_text_json(op->wish_by), "reason", dr_show_text_json(op->wish_reason),
                   "priority", (int)op->priority, "irreversible", op->is_irreversible ? 1 : 0,
                   "stage", (json_int_t)op->stage);
-    if (j == NULL) {
-        return NULL;
-    }
     char name[DR_NAMED_NAME_BYTES];
     const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
-    int bad = json_object_set_new(j, "store_name", is_named ? json_string(name) : json_null());
-    bad |= add_when(j, "created_at", op->created_at);
-    bad |= add_when(j, "started_at", op->started_at);
-    bad |= add_when(j, "ended_at", op->ended_at);
-    bad |= add_when(j, "archive_until", op->archive_until);
-    bad |= json_object_set_new(j, "archive_expired", json_boolean(op->is_archive_expired));
-    bad |= json_object_set_new(j, "waiting", dr_show_text_json(op->waiting));
-    bad |= json_object_set_new(j, "atomic", json_boolean(op->is_atomic));
-    bad |= json_object_set_new(j, "past_no_return", json_boolean(op->is_past_no_return));
-    bad |= json_object_set_new(j, "rollback_to", json_integer(op->rollback_to));
-    /* Items before steps: people and scripts look for the first "done". */
-    bad |= json_object_set_new(j, "items", items_json(q, op, details));
-    bad |= json_object_set_new(j, "progress_percentage", percent_json(op));
-    bad |= json_object_set_new(j, "steps", steps_json(op));
-    bad |= add_family(q, op, j);
     struct dr_err ignored = {0};
-    bad |= dr_cause_add_json(q, op, j, &ignored) != DR_OK;
-    if (bad != 0) {
+    json_t *children = json_array();
+    dr_json_put(&j, "store_name", is_named ? json_string(name) : json_null());
+    dr_json_put(&j, "created_at", dr_json_time(op->created_at));
+    dr_json_put(&j, "started_at", dr_json_time(op->started_at));
+    dr_json_put(&j, "ended_at", dr_json_time(op->ended_at));
+    dr_json_put(&j, "archive_until", dr_json_time(op->archive_until));
+    dr_json_put(&j, "archive_expired", json_boolean(op->is_archive_expired));
+    dr_json_put(&j, "waiting", dr_show_text_json(op->waiting));
+    dr_json_put(&j, "atomic", json_boolean(op->is_atomic));
+    dr_json_put(&j, "past_no_return", json_boolean(op->is_past_no_return));
+    dr_json_put(&j, "rollback_to", json_integer(op->rollback_to));
+    /* Items before steps: people and scripts look for the first "done". */
+    dr_json_put(&j, "items", items_json(q, op, details));
+    dr_json_put(&j, "progress_percentage", percent_json(op));
+    dr_json_put(&j, "steps", steps_json(op));
+    dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
+    const bool has_failed =
+        op->has_children && dr_each_child(q, op->id, add_child_id, children, &ignored) != DR_OK;
+    dr_json_put(&j, "children", children);
+    if (has_failed || dr_cause_add_json(q, op, j, &ignored) != DR_OK) {
         json_decref(j);
         return NULL;
     }
@@ -432,24 +411,16 @@ json_t *dr_show_step_json(const struct dr_step *s)
         dr_show_text_json(s->node), "title", dr_show_text_json(s->title), "tries",
         (json_int_t)s->tries, "estimated", (json_int_t)s->estimated, "done", (json_int_t)s->done,
         "undone", (json_int_t)s->undone, "duration_ms", (json_int_t)s->duration_ms);
-    if (j == NULL) {
-        return NULL;
-    }
-    int bad = add_when(j, "next_attempt_at", s->next_attempt_at);
-    bad |= json_object_set_new(j, "lease_owner", json_string(s->lease_owner));
-    bad |= json_object_set_new(j, "last_error", dr_show_text_json(s->last_error));
-    bad |= json_object_set_new(
-        j, "last_error_code",
-        s->last_error_code == DR_OK ? json_null() : json_string(dr_code_name(s->last_error_code)));
-    bad |= json_object_set_new(j, "waits_because", json_string(s->waits_because));
-    bad |= json_object_set_new(
-        j, "waits_for_step", s->waits_for_step > 0 ? json_integer(s->waits_for_step) : json_null());
-    bad |= json_object_set_new(j, "waits_for_stage",
-                               s->waits_for_stage >= 0 ? json_integer(s->waits_for_stage)
-                                                       : json_null());
-    if (bad != 0) {
-        json_decref(j);
-        return NULL;
-    }
+    dr_json_put(&j, "next_attempt_at", dr_json_time(s->next_attempt_at));
+    dr_json_put(&j, "lease_owner", json_string(s->lease_owner));
+    dr_json_put(&j, "last_error", dr_show_text_json(s->last_error));
+    dr_json_put(&j, "last_error_code",
+                s->last_error_code == DR_OK ? json_null()
+                                            : json_string(dr_code_name(s->last_error_code)));
+    dr_json_put(&j, "waits_because", json_string(s->waits_because));
+    dr_json_put(&j, "waits_for_step",
+                s->waits_for_step > 0 ? json_integer(s->waits_for_step) : json_null());
+    dr_json_put(&j, "waits_for_stage",
+                s->waits_for_stage >= 0 ? json_integer(s->waits_for_stage) : json_null());
     return j;
 }

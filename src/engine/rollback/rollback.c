@@ -11,7 +11,6 @@
 #include "engine/address/address.h"
 #include "engine/custody/custody.h"
 #include "engine/custody/mark.h"
-#include "engine/job/job.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/sieve.h"

@@ -5,7 +5,6 @@
 
 #include <string.h>
 
-#include "engine/custody/custody.h"
 #include "engine/plan/builder.h"
 
 static enum dr_code handles_rows(const struct dr_plan *plan, bool *is_out, struct dr_err *err)

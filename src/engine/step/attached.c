@@ -154,15 +154,13 @@ static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, 
     struct dr_step_run *run = g->run;
     struct dr_batch *b = run->env->batch;
     struct dr_budget fewer = *budget;
-    enum dr_code rc = DR_OK;
     while (true) {
         DR_TRY(dr_store_attached(g->store, &run->spec.range, b, false, &g->range, err));
         if (g->range.collection == NULL) {
             return DR_OK;
         }
-        rc = dr_store_count(g->store, &g->range, &g->counted, err);
+        DR_TRY(dr_store_count(g->store, &g->range, &g->counted, err));
         run->group_items = 1 + (g->counted + b->count - 1) / b->count;
-        DR_TRY(rc);
         if (b->count == 1 || b->count + g->counted <= budget->items_max) {
             return DR_OK;
         }
@@ -170,7 +168,6 @@ static enum dr_code fit_budget(struct group *g, const struct dr_budget *budget, 
             budget->items_max > run->group_items ? budget->items_max / run->group_items : 1;
         DR_TRY(dr_store_scan(g->store, &run->spec.range, &fewer, &run->cursor, b, err));
     }
-    return DR_OK;
 }
 
 static enum dr_code secure_frame(struct group *g, const struct dr_batch *b, struct dr_err *err)
@@ -202,16 +199,15 @@ static enum dr_code secure(struct group *g, struct dr_budget budget, struct dr_s
         owners.schema = dr_arena_printf(owners.arena, DR_STEP_OWNERS "%s", owners.schema + 1);
     }
     DR_TRY(secure_frame(g, &owners, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !g->read->is_end) {
-        rc = dr_store_scan(g->store, &g->range, &budget, &from, g->read, err);
-        if (rc == DR_OK && g->read->count > 0) {
-            rc = keep_read(g, err);
+    while (!g->read->is_end) {
+        DR_TRY(dr_store_scan(g->store, &g->range, &budget, &from, g->read, err));
+        if (g->read->count > 0) {
+            DR_TRY(keep_read(g, err));
         }
         report->bytes += g->read->bytes;
         from = g->read->after;
     }
-    return rc == DR_OK ? dr_fault_pass("erase.before", err) : rc;
+    return dr_fault_pass("erase.before", err);
 }
 
 static void note_outcomes(const struct group *g, uint64_t owners, uint64_t attached)

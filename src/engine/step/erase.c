@@ -10,7 +10,6 @@
 
 #include "base/fault.h"
 #include "engine/step/step_private.h"
-#include "obs/log.h"
 
 enum { OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000 };
 

@@ -25,6 +25,7 @@ static char *make_context(const struct dr_step_run *run)
 {
     char url[URL_BYTES];
     const struct dr_lease *l = run->lease;
+    DR_AUTO(json)
     json_t *j = json_pack("{s:s*, s:s, s:s, s:i}", "store",
                           l->has_new_url ? NULL : dr_url_redact(l->store_url, url, sizeof url),
                           "collection", run->spec.range.collection, "node", run->spec.range.node,
@@ -35,9 +36,7 @@ static char *make_context(const struct dr_step_run *run)
     if (l->op_uid[0] != '\0' && deletes_in_transactions(run)) {
         dr_json_put(&j, "verdicts", json_true());
     }
-    char *text = j == NULL ? NULL : dr_json_text(j);
-    json_decref(j);
-    return text;
+    return dr_json_text(j);
 }
 
 static struct dr_archive_known known_of(const struct dr_step_run *run, const char *context)
@@ -89,9 +88,7 @@ enum dr_code dr_step_load_frame(struct dr_archive_reader *reader, uint64_t n,
 static void list_items(struct dr_step_run *run, const struct dr_batch *b)
 {
     if (b->count > run->items_room) {
-        struct dr_archive_item *grown =
-            dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
-        run->items = grown;
+        run->items = dr_realloc(run->items, (size_t)b->count * sizeof *run->items);
         run->items_room = b->count;
     }
     for (uint64_t i = 0; i < b->count; i++) {

@@ -58,8 +58,7 @@ void dr_move_end(struct move *m)
 static void begin_part(struct move *m, const struct dr_batch *whole)
 {
     if (whole->count > m->part_room) {
-        struct dr_item *grown = dr_realloc(m->part.item, (size_t)whole->count * sizeof *grown);
-        m->part.item = grown;
+        m->part.item = dr_realloc(m->part.item, (size_t)whole->count * sizeof *m->part.item);
         m->part_room = whole->count;
     }
     m->part = (struct dr_batch){.arena = whole->arena,
@@ -307,9 +306,8 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
     const bool is_last = n + 1 == dr_archive_frame_count(reader);
     uint64_t missing = 0;
     DR_TRY(load_whole(m, reader, n, &item, err));
-    enum dr_code rc = DR_OK;
     if (!is_certain && is_last && tally->changed > 0) {
-        rc = find_new_rows(run, item, tally, err);
+        DR_TRY(find_new_rows(run, item, tally, err));
     }
     /* An earlier frame is settled, and its rows may be gone through a later one. */
     for (uint64_t i = 0; !is_certain && i < b->count; i++) {
@@ -320,9 +318,9 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
         m->frame->item[i].has_stayed = b->item[i].has_stayed;
     }
     bool is_writing = run->writer != NULL || run->env->undo->restore.mode == DR_RESTORE_WRITE;
-    return rc == DR_OK && is_last && is_writing && tally->absent < m->frame->count
+    return is_last && is_writing && tally->absent < m->frame->count
                ? dr_dest_take_out(m->dest, n, m->frame, &missing, err)
-               : rc;
+               : DR_OK;
 }
 
 /* --- the undo --- */

@@ -17,7 +17,6 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/fault.h"
-#include "base/units.h"
 #include "engine/step/step_private.h"
 
 enum { COPY_ITEMS = 10000, COPY_BYTES = 8 * 1024 * 1024, COPY_MS = 1000, COPIES_MAX = 3 };

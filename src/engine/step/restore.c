@@ -536,7 +536,6 @@ static enum dr_code batch_restore(struct dr_step_run *run, const struct dr_budge
     struct dr_progress_mark *m = &run->lease->mark;
     struct dr_undo *undo = run->env->undo;
     const uint64_t frames = dr_archive_frame_count(run->reader);
-    (void)budget; /* a frame was one batch when it was erased and is one on the way back */
     if (m->undo_position >= frames || undo->restore.mode == DR_RESTORE_COMPARE) {
         report->is_done = true;
         return m->undo_position >= frames ? DR_OK : compare_ends(run, frames, err);

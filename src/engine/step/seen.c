@@ -74,11 +74,10 @@ enum dr_code dr_seen_add_newer(struct seen_keys *s, struct dr_archive_reader *re
                                struct dr_err *err)
 {
     const uint64_t frames = dr_archive_frame_count(reader);
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && frames - s->frames > n + 1; s->frames++) {
-        rc = add_frame(s, reader, frames - 1 - s->frames, err);
+    for (; frames - s->frames > n + 1; s->frames++) {
+        DR_TRY(add_frame(s, reader, frames - 1 - s->frames, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 bool dr_seen_has(const struct seen_keys *s, const struct dr_item *item)

@@ -27,31 +27,27 @@ enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err)
     return dr_store_restore(run->env->session.store, &range, run->env->batch, &ignored, err);
 }
 
-static enum dr_code spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
-                          enum dr_fate fate, struct dr_err *err)
+static void spoil(struct dr_step_run *run, const struct dr_item *item, bool is_attached,
+                  enum dr_fate fate)
 {
     DR_AUTO(str) struct dr_str key = {0};
     dr_step_read_group(item, is_attached, &key);
-    const bool is_noted =
-        key.len == 0 ||
-        json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate)) == 0;
-    return is_noted ? DR_OK : dr_fail_text(err);
+    if (key.len > 0) {
+        (void)json_object_setn_new_nocheck(run->spoiled, key.data, key.len, json_integer(fate));
+    }
 }
 
 /* Notes the groups of which the store had an item already, when the batch was tried or written. */
-static enum dr_code note_present(struct dr_step_run *run, bool is_attached, struct dr_err *err)
+static void note_present(struct dr_step_run *run, bool is_attached)
 {
     const struct dr_batch *b = run->env->batch;
     DR_AUTO(str) struct dr_str key = {0};
-    bool is_noted = true;
-    for (uint64_t i = 0; is_noted && i < b->count; i++) {
+    for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].has_stayed) {
             dr_step_read_group(&b->item[i], is_attached, &key);
-            is_noted = json_object_setn_nocheck(run->present, dr_str_text(&key), key.len,
-                                                json_true()) == 0;
+            (void)json_object_setn_nocheck(run->present, dr_str_text(&key), key.len, json_true());
         }
     }
-    return is_noted ? DR_OK : dr_fail_text(err);
 }
 
 /* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. `parted`
@@ -69,25 +65,24 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
         if (dr_choice_has_item(erased, i) || dr_later_reject(run->env->undo, n, i) != NULL) {
-            DR_TRY(spoil(run, &one, is_attached, DR_FATE_CONFLICT, err));
+            spoil(run, &one, is_attached, DR_FATE_CONFLICT);
         }
     }
     DR_TRY(dr_step_try_batch(run, err));
-    DR_TRY(note_present(run, is_attached, err));
+    note_present(run, is_attached);
     DR_AUTO(str) struct dr_str key = {0};
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
         const bool has_parts =
             !is_attached && json_object_getn(parted, dr_str_text(&key), key.len) != NULL;
-        if (is_attached &&
-            json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true()) != 0) {
-            return dr_fail_text(err);
+        if (is_attached) {
+            (void)json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true());
         }
         if (reject != NULL &&
             !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
             !(reject->cause == DR_REJECT_PARENT_CONFLICT && has_parts)) {
-            DR_TRY(spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause), err));
+            spoil(run, &b->item[i], is_attached, dr_reject_fate(reject->cause));
         }
     }
     return DR_OK;
@@ -119,16 +114,14 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
     const struct dr_archive_item *item = NULL;
     DR_AUTO(str) struct dr_str key = {0};
     uint64_t count = 0;
-    enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
+    const enum dr_code rc = dr_archive_read(run->reader, n, &item, &count, err);
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
         dr_step_read_group(
             &(struct dr_item){.value = item[i].value, .value_len = item[i].value_len}, true, &key);
         const json_int_t seen =
             json_integer_value(json_object_getn(counts, dr_str_text(&key), key.len));
-        if (json_object_setn_new_nocheck(counts, dr_str_text(&key), key.len,
-                                         json_integer(seen + 1)) != 0) {
-            rc = dr_fail_text(err);
-        }
+        (void)json_object_setn_new_nocheck(counts, dr_str_text(&key), key.len,
+                                           json_integer(seen + 1));
     }
     if (rc == DR_CORRUPT) {
         dr_err_clear(err);
@@ -163,7 +156,7 @@ static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64
         dr_step_read_group(owner, false, &key);
         if (json_number_value(json_object_getn(counts, dr_str_text(&key), key.len)) <
             ops->count_attached(owner->value, owner->value_len)) {
-            DR_TRY(spoil(run, owner, false, DR_FATE_CONFLICT, err));
+            spoil(run, owner, false, DR_FATE_CONFLICT);
         }
     }
     return DR_OK;
@@ -186,20 +179,19 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
     run->present = json_object();
     bool is_attached = true;
     uint64_t upto = n + 1;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && is_attached && upto < dr_archive_frame_count(run->reader)) {
-        rc = load_member(run, upto, &is_attached, err);
+    while (is_attached && upto < dr_archive_frame_count(run->reader)) {
+        DR_TRY(load_member(run, upto, &is_attached, err));
         upto += is_attached;
     }
     run->spoiled_from = run->spoiled_upto = upto;
     DR_AUTO(json) json_t *parted = json_object();
-    for (is_attached = true; rc == DR_OK && is_attached && run->spoiled_from > 0;) {
+    for (is_attached = true; is_attached && run->spoiled_from > 0;) {
         DR_TRY(load_member(run, --run->spoiled_from, &is_attached, err));
         if (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch)) {
             DR_TRY(try_frame(run, run->spoiled_from, is_attached, parted, err));
         }
     }
-    return rc == DR_OK && !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : rc;
+    return !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : DR_OK;
 }
 
 /* Erases the attached items of frame `n` that belong to `owners` and are there as archived. */
@@ -251,7 +243,7 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
     }
     DR_AUTO(json) json_t *taken = json_object();
     DR_AUTO(str) struct dr_str key = {0};
-    DR_TRY(note_present(run, true, err));
+    note_present(run, true);
     for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].reject == NULL ||
             dr_reject_fate(b->item[i].reject->cause) != DR_FATE_CONFLICT) {
@@ -259,10 +251,10 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         }
         dr_step_read_group(&b->item[i], true, &key);
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
-            DR_TRY(json_object_getn(run->present, key.data, key.len) == NULL &&
-                           json_object_setn_nocheck(taken, key.data, key.len, json_true()) != 0
-                       ? dr_fail_text(err)
-                       : spoil(run, &b->item[i], true, DR_FATE_CONFLICT, err));
+            if (json_object_getn(run->present, key.data, key.len) == NULL) {
+                (void)json_object_setn_nocheck(taken, key.data, key.len, json_true());
+            }
+            spoil(run, &b->item[i], true, DR_FATE_CONFLICT);
         }
     }
     const bool may_erase = json_object_size(taken) > 0 && !is_renamed(run);

@@ -132,13 +132,12 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
     struct dr_op op = {.id = INT64_MAX};
     DR_AUTO(json) json_t *found = NULL;
     uint32_t count = 1;
-    enum dr_code rc = DR_OK;
     *out = json_object();
-    while (rc == DR_OK && count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
+    while (count > 0 && op.id > op_id && fact_of(found, "key_field") == NULL) {
         DR_AUTO(json) json_t *summary = NULL;
-        rc = dr_queue_ops(q, op.id, &op, 1, &count, err);
-        if (rc == DR_OK && count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
-            rc = dr_job_read_summary(q, op.id, &summary, err);
+        DR_TRY(dr_queue_ops(q, op.id, &op, 1, &count, err));
+        if (count > 0 && op.started_at != 0 && op.status != DR_O_ROLLED_BACK) {
+            DR_TRY(dr_job_read_summary(q, op.id, &summary, err));
         }
         const char *made = fact_of(summary, "new"), *old = fact_of(summary, "old");
         if (found == NULL && op.status != DR_O_DONE && made != NULL && old != NULL &&
@@ -154,5 +153,5 @@ enum dr_code dr_undo_find_copies(struct dr_queue *q, int64_t op_id, const char *
     if (fact_of(found, "key_field") != NULL) {
         dr_json_put(out, "key_field", json_string(fact_of(found, "key_field")));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/operation/show.h"
 #include "engine/queue/documents.h"
@@ -52,6 +51,7 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
                      const struct dr_reject *reject, uint64_t items, json_t *more)
 {
     json_t *key = json_loads(reject->key, JSON_ALLOW_NUL | JSON_DECODE_ANY, NULL);
+    DR_AUTO(json)
     json_t *line = json_pack(
         "{s:o, s:o, s:o, s:s, s:s, s:I, s:I, s:I, s:I}", "table", dr_show_text_json(table), "key",
         key, "reason", dr_show_text_json(reject->reason), "fate",
@@ -62,7 +62,6 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
     DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
     u->has_failed |= text == NULL;
     dr_str_addf(&u->lines, "%s\n", text == NULL ? "" : text);
-    json_decref(line);
 }
 
 void dr_undo_list(struct dr_undo *u, uint64_t position, const char *table,
@@ -94,14 +93,14 @@ void dr_undo_list_damage(struct dr_undo *u, uint64_t position, const char *table
 static enum dr_code open_locked(const char *path, int flags, int *fd_out, struct dr_err *err)
 {
     DR_TRY(dr_file_open(path, flags, fd_out, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && flock(*fd_out, LOCK_EX) != 0) {
+    while (flock(*fd_out, LOCK_EX) != 0) {
         if (errno != EINTR) {
-            rc = dr_fail_errno(err, errno, "lock", path);
+            const enum dr_code rc = dr_fail_errno(err, errno, "lock", path);
             (void)close(*fd_out);
+            return rc;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A line that a crash has torn must not swallow the next one. */

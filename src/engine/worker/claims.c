@@ -155,10 +155,8 @@ enum dr_code dr_claims_lease(struct pool *p, const struct dr_lease_rules *rules,
     (void)pthread_mutex_lock(&m->claiming);
     const bool has_claimed = claim(p, is_offer_old(p) ? DR_CLAIM_ANY : DR_CLAIM_FAIR);
     atomic_store(&m->has_offer, has_claimed && p->control->only_op == 0);
-    enum dr_code rc = DR_OK;
-    if (has_claimed) {
-        rc = dr_queue_lease(q, rules, lease, 1, count_out, err);
-    }
+    const enum dr_code rc =
+        has_claimed ? dr_queue_lease(q, rules, lease, 1, count_out, err) : DR_OK;
     (void)pthread_mutex_unlock(&m->claiming);
     return rc;
 }

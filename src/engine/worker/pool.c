@@ -8,7 +8,6 @@
 
 #include "base/file.h"
 #include "base/str.h"
-#include "engine/address/address.h"
 #include "engine/custody/custody.h"
 #include "engine/expiry/expiry.h"
 #include "engine/operation/logins.h"

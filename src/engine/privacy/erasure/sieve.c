@@ -354,23 +354,22 @@ static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *
 /* For a reader that may ask for chunks alone. Leaves everything selected. */
 static enum dr_code learn_files(struct sieve *s, struct dr_rows *rows, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
+    for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
         const struct dr_archived_row *row = NULL;
         if (dr_rows_find_attached(rows, table) == NULL || !concerns(s, table)) {
             continue;
         }
-        rc = dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err);
-        while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
-            rc = rejects(s, row, &(bool){false}, err);
+        DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
+        DR_TRY(dr_rows_next(rows, &row, err));
+        while (row != NULL) {
+            DR_TRY(rejects(s, row, &(bool){false}, err));
+            DR_TRY(dr_rows_next(rows, &row, err));
         }
-        if (rc == DR_OK) {
-            rc = dr_rows_select(rows, &(struct dr_rows_query){0}, err);
-        }
+        DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){0}, err));
     }
     s->has_damage |= dr_rows_gaps(rows).damaged_frames > 0;
-    return rc;
+    return DR_OK;
 }
 
 static struct erasure_origin origin_in_manifest(const json_t *facts)

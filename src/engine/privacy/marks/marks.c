@@ -5,7 +5,6 @@
 
 #include "base/json_build.h"
 #include "base/secret.h"
-#include "base/text.h"
 #include "base/url.h"
 #include "engine/address/address.h"
 #include "engine/privacy/marks/marks.h"

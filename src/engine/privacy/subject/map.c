@@ -87,7 +87,7 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
                                struct dr_subject_place *p)
 {
     char shown[URL_BYTES];
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     const char *own = dr_json_get_text(r->stores, given);
     const char *url = own != NULL ? own : given;
     if (dr_named_record(url, &record, r->err) != DR_OK) {
@@ -100,7 +100,6 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
     p->store = own != NULL || record != NULL
                    ? given
                    : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
-    dr_free(record);
     return read_kind(p->url, &p->kind)
                ? DR_OK
                : dr_yaml_fail(r->document, node, "store", r->err,

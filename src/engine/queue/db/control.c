@@ -7,7 +7,6 @@
 
 #include "archive/keys/keys.h"
 #include "base/fault.h"
-#include "base/str.h"
 #include "engine/queue/children.h"
 #include "engine/queue/db/queue_private.h"
 

@@ -236,7 +236,7 @@ struct document_copy {
 static enum dr_code copy_document(const struct document_copy *c, const char *name,
                                   const char *new_name, struct dr_err *err)
 {
-    json_t *document = NULL;
+    DR_AUTO(json) json_t *document = NULL;
     DR_TRY(dr_document_load(c->data_dir, name, &document, err));
     if (document == NULL) {
         return DR_OK;
@@ -244,10 +244,7 @@ static enum dr_code copy_document(const struct document_copy *c, const char *nam
     json_t *op_id = json_object_get(document, "operation");
     (void)json_integer_set(op_id, json_integer_value(op_id) + c->op_shift);
     DR_AUTO(free) char *text = dr_json_text_in_order(document);
-    enum dr_code rc =
-        text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
-    json_decref(document);
-    return rc;
+    return text == NULL ? dr_fail_text(err) : dr_queue_save_document(c->to, new_name, text, err);
 }
 
 static enum dr_code copy_conflicts(const struct document_copy *c, long long op_id,

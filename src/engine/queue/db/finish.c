@@ -7,7 +7,6 @@
 #include <text/engine/queue/db/sql/note_scan.sql.h>
 
 #include "base/fault.h"
-#include "base/str.h"
 #include "engine/queue/db/queue_private.h"
 
 enum { SWEEP_MAX = 256 };

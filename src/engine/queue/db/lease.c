@@ -10,7 +10,7 @@
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/policies.h"
 
-enum { ACTIVE_MAX = 64, LANES_MAX = 256 };
+enum { ACTIVE_MAX = 64 };
 
 struct active_op {
     int64_t id;
@@ -290,18 +290,17 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
     if (w->rival != NULL) {
         return count_rival(q, w, op, node, held < limit, err);
     }
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && held < limit && op->room > 0 && w->count < w->max) {
+    while (held < limit && op->room > 0 && w->count < w->max) {
         int64_t step_id = 0;
         DR_TRY(next_of_lane(q, w, op, node, &step_id, err));
         if (step_id == 0) {
             break;
         }
-        rc = take_step(q, w, op, step_id, err);
+        DR_TRY(take_step(q, w, op, step_id, err));
         held += w->max > 1 ? 0 : 1;
         op->room--;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code lease_from_op(struct dr_queue *q, struct lease_work *w, struct active_op *op,

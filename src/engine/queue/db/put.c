@@ -8,7 +8,6 @@
 #include "archive/manifest.h"
 #include "base/fault.h"
 #include "base/spool.h"
-#include "base/str.h"
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 

@@ -139,14 +139,13 @@ static void close_file(struct queue_conn *c)
 static enum dr_code start(struct queue_statement *st, const struct dr_value *value, unsigned count,
                           struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (st->impl == NULL) {
         sqlite3_stmt *prepared = NULL;
-        rc = dr_sqlite_prepare(&st->conn->file, st->text, &prepared, err);
+        DR_TRY(dr_sqlite_prepare(&st->conn->file, st->text, &prepared, err));
         st->impl = prepared;
     }
     (void)sqlite3_reset(st->impl);
-    for (int n = 1; rc == DR_OK && n <= (int)count; n++) {
+    for (int n = 1; n <= (int)count; n++) {
         const struct dr_value *v = &value[n - 1];
         const int bound = v->type == DR_V_INT ? sqlite3_bind_int64(st->impl, n, v->i)
                           : v->type == DR_V_TEXT
@@ -156,7 +155,7 @@ static enum dr_code start(struct queue_statement *st, const struct dr_value *val
             DR_TRY(dr_sqlite_fail(&st->conn->file, bound, "binding a value", err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code run(struct queue_statement *st, const struct dr_value *value, unsigned count,

@@ -173,8 +173,6 @@ enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err
     DR_TRY(dr_q_run(&q->w, err, set, "ii", is_final ? dr_queue_now(q) : (int64_t)0, op_id));
     if (is_final) {
         DR_TRY(dr_q_drop_slices(q, op_id, err));
-    }
-    if (is_final) {
         DR_TRY(parent_id != 0 ? dr_q_wake_for_child(q, parent_id, parent_step, err)
                               : dr_q_share_expiry(q, op_id, err));
     }
