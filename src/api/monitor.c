@@ -381,14 +381,14 @@ static enum dr_code set_health(struct dr_api *api, struct dr_err *err)
 }
 
 /* Under api->scrape. */
-static enum dr_code scrape(struct dr_call *c, bool is_ready, struct dr_err *err)
+static enum dr_code scrape(struct dr_call *c, bool was_ready, struct dr_err *err)
 {
     struct dr_api *api = c->api;
     DR_AUTO(free) struct sums *s = dr_calloc(1, sizeof *s);
     DR_TRY(dr_each_op(api->serve->queue, add_op, s, err));
     DR_TRY(set_health(api, err));
     set_gauges(api->metrics, s);
-    set_gauge(api->metrics, &is_ready_now, NULL, is_ready ? 1 : 0);
+    set_gauge(api->metrics, &is_ready_now, NULL, was_ready ? 1 : 0);
     set_gauge(api->metrics, &build, DROVER_VERSION, 1);
     set_gauge(api->metrics, &started, NULL, (double)api->started_at / 1000.0);
     dr_metrics_text(api->metrics, &c->text);

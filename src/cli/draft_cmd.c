@@ -130,7 +130,7 @@ static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
 {
     struct dr_coverage_query query = {.map = map, .source = source};
     c->place = DR_AT_NOTHING;
-    for (uint32_t i = 0; (i == 0 || dr_args_nth(c->args, "map", i) != NULL); i++) {
+    for (uint32_t i = 0; i == 0 || dr_args_nth(c->args, "map", i) != NULL; i++) {
         DR_TRY(dr_subject_map_load(dr_args_nth(c->args, "map", i), &map[query.map_count++], err));
     }
     for (uint32_t i = 0; dr_args_nth(c->args, "url", i) != NULL; i++) {

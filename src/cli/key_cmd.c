@@ -357,7 +357,8 @@ static enum dr_code read_revoked(const struct dr_cli *c, const struct dr_public_
                            "--revoke: the key %s is in use; rotate it, or take it out of "
                            "encryption.recipients first",
                            id);
-        } else if (json_object_get(counts, id) == NULL) {
+        }
+        if (json_object_get(counts, id) == NULL) {
             return dr_fail(
                 err, DR_NOT_FOUND,
                 "--revoke: no archive has a key with that id; drover key list shows them");

@@ -14,10 +14,10 @@
 #ifdef DROVER_RAFT
 #include "collections/cluster/cluster.h"
 #endif
+#include "base/text.h"
 #include "base/words.h"
 #include "sql/db/sqldb_url.h"
 #include "tables/identity.h"
-#include "base/text.h"
 
 enum { SERVE_THREADS_MAX = 256, PATH_BYTES = 4096, URI_BYTES = 512, PEM_BYTES_MAX = 1 << 20 };
 

@@ -28,7 +28,7 @@ static struct dr_health_report report_of(const struct numbers *n)
     r.numbers.failed_last_hour = n->failed;
     if (n->idle_ms > 0) {
         r.finding = dr_calloc(1, sizeof *r.finding);
-        r.count = r.room = 1;
+        r.room = r.count = 1;
         (void)snprintf(r.finding->type, sizeof r.finding->type, "stuck_operations");
         r.finding->count = 2;
         r.finding->details =

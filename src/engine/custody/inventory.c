@@ -124,7 +124,7 @@ enum dr_code dr_inventory_take_bare(const struct dr_archive_location *place,
         return dr_fail(err, rc, "%s", out->manifest_error.msg);
     }
     DR_TRY(dr_archive_list_segments(place, &out->found, err));
-    for (size_t i = 0, k = 0; (i < listed->count || k < out->found.count);) {
+    for (size_t i = 0, k = 0; i < listed->count || k < out->found.count;) {
         const struct dr_archive_object found = {.id = k < out->found.count ? out->found.at[k].id
                                                                            : INT64_MAX};
         const bool is_listed = i < listed->count && listed->at[i].id <= found.id;

@@ -152,12 +152,14 @@ static enum dr_code run_expire(struct dr_queue *q, struct queue_job *job, struct
                        "operation %" PRId64
                        " is %s: its archive can expire only after it has ended",
                        w->op_id, dr_op_status_name(op->status));
-    } else if (op->needed_by != 0 && op->needed_by == op->parent_id) {
+    }
+    if (op->needed_by != 0 && op->needed_by == op->parent_id) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is part of operation %" PRId64
                        ", and their archives expire together",
                        w->op_id, op->parent_id);
-    } else if (op->needed_by != 0) {
+    }
+    if (op->needed_by != 0) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " still needs the archive of operation %" PRId64
                        "; let it end, or use `drover stop %" PRId64 "`",
