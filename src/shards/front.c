@@ -14,7 +14,7 @@ enum upkeep { NAME_ONLY, ADD_MISSING, RENEW_PASSWORDS };
 
 static const struct admin_front *engine_of(const struct admin_script *x)
 {
-    return x->dialect == DR_SQL_POSTGRES ? &admin_front_postgres : &admin_front_spider;
+    return x->sql.is_pg ? &admin_front_postgres : &admin_front_spider;
 }
 
 static void put_server(struct admin_script *x, const char *name, const char *node_url, bool exists)
@@ -23,10 +23,10 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     const struct dr_url_part hosts = dr_url_split(node_url, true).hosts;
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
-    x->rc = dr_sqldb_url_parse(first, &url, x->err);
-    if (x->rc == DR_OK && !exists) {
+    x->sql.rc = dr_sqldb_url_parse(first, &url, x->sql.err);
+    if (x->sql.rc == DR_OK && !exists) {
         engine_of(x)->add_server(x, name, &url, hosts);
-    } else if (x->rc == DR_OK && url.password != NULL) {
+    } else if (x->sql.rc == DR_OK && url.password != NULL) {
         engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
@@ -40,11 +40,11 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
     json_t *known = upkeep == NAME_ONLY ? NULL : admin_query(x, engine_of(x)->list_servers);
     json_t *names = admin_keep(x, json_array());
     const size_t known_count = json_array_size(known);
-    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(urls); i++) {
+    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(urls); i++) {
         unsigned long long hash = admin_hash_of_url(admin_at(urls, i));
         json_t *name = admin_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
-            x->rc = dr_fail_text(x->err);
+            x->sql.rc = dr_fail_text(x->sql.err);
         } else if (upkeep != NAME_ONLY && !admin_lists(known, json_string_value(name))) {
             put_server(x, json_string_value(name), admin_at(urls, i), false);
             (void)json_array_append(known, name);
@@ -56,16 +56,16 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
         (upkeep == RENEW_PASSWORDS || json_array_size(known) > known_count)) {
         engine_of(x)->tune_servers(x, prefix);
     }
-    if (x->rc == DR_EXISTS) { /* another move adds the same server */
-        x->rc = DR_BUSY;
+    if (x->sql.rc == DR_EXISTS) { /* another move adds the same server */
+        x->sql.rc = DR_BUSY;
     }
     return names;
 }
 
 static struct admin_layout layout_of(struct admin_script *x, const struct dr_front *f)
 {
-    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(f->urls); i++) {
-        x->rc = dr_shard_check_name(admin_at(f->tables, i), x->err);
+    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(f->urls); i++) {
+        x->sql.rc = dr_shard_check_name(admin_at(f->tables, i), x->sql.err);
     }
     return (struct admin_layout){.tables = f->tables,
                                  .servers = find_servers(x, f->urls, NAME_ONLY)};
@@ -88,19 +88,20 @@ static void make_new(struct admin_script *x, struct admin_script *model, const s
 {
     const struct admin_front *engine = engine_of(x);
     if (json_array_size(admin_comment(x, f->id.name)) > 0) {
-        x->rc =
-            dr_fail(x->err, DR_REFUSED, "the front already has another table named %s", f->id.name);
+        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED, "the front already has another table named %s",
+                            f->id.name);
     } else if (!f->is_alone &&
                dr_json_get_length(admin_facts(model, model->id->name), "numbered") > 0) {
-        x->rc = dr_fail(x->err, DR_REFUSED,
-                        "%s numbers its rows, and a second front would give out the same numbers; "
-                        "to replace the front, declare it down and --remove it",
-                        f->id.name);
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_REFUSED,
+                    "%s numbers its rows, and a second front would give out the same numbers; "
+                    "to replace the front, declare it down and --remove it",
+                    f->id.name);
     }
     engine->prepare(x);
     (void)find_servers(x, f->node_urls, RENEW_PASSWORDS);
     const struct admin_layout layout = layout_of(x, f);
-    if (x->rc == DR_OK) {
+    if (x->sql.rc == DR_OK) {
         engine->make(x, model, layout);
     }
 }
@@ -113,11 +114,11 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
     }
-    if (x.rc != DR_OK || (exists && model == NULL)) {
+    if (x.sql.rc != DR_OK || (exists && model == NULL)) {
         return admin_end(&x);
     }
     if (model == NULL) {
-        x.rc =
+        x.sql.rc =
             dr_fail(err, DR_UNREACHABLE, "the node of %s does not answer", admin_at(f->tables, 0));
         return admin_end(&x);
     }
@@ -130,7 +131,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
         make_new(&x, &m, f);
     }
     if (admin_end(&m) != DR_OK) {
-        x.rc = m.rc;
+        x.sql.rc = m.sql.rc;
     }
     return admin_end(&x);
 }
@@ -141,12 +142,12 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
     struct admin_script m = admin_begin(model, &f->id, err);
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *grants = admin_grants(&m);
-    if (m.rc == DR_OK && x.dialect == DR_SQL_POSTGRES) {
-        admin_exec(&x, admin_closing(&x, f->id.name, NULL));
+    if (m.sql.rc == DR_OK && x.sql.is_pg) {
+        dr_sql_exec(&x.sql, "%s", admin_closing(&x, f->id.name, NULL));
     }
     admin_exec_all(&x, grants);
     enum dr_code rc = admin_end(&m);
-    return admin_end(&x) == DR_OK ? rc : x.rc;
+    return admin_end(&x) == DR_OK ? rc : x.sql.rc;
 }
 
 enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f, const char *node_url,
@@ -155,9 +156,10 @@ enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f, const 
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *urls = admin_keep(&x, json_pack("[s]", node_url));
     const char *server = admin_at(find_servers(&x, urls, ADD_MISSING), 0);
-    if (x.rc == DR_OK) {
+    if (x.sql.rc == DR_OK) {
         engine_of(&x)->ask_server(&x, server);
-        x.rc = x.rc == DR_OK ? DR_OK : DR_BUSY; /* whatever the node said, the front is well */
+        x.sql.rc =
+            x.sql.rc == DR_OK ? DR_OK : DR_BUSY; /* whatever the node said, the front is well */
     }
     return admin_end(&x);
 }
@@ -174,13 +176,14 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     if (admin_is_stamped(&x)) {
-        admin_exec(&x, admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{stem}",
-                                     admin_stem(&x, "")));
+        dr_sql_exec(
+            &x.sql, "%s",
+            admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{stem}", admin_stem(&x, "")));
     }
-    bool is_gone = x.rc == DR_OK;
+    bool is_gone = x.sql.rc == DR_OK;
     drop_servers_except(&x, NULL);
-    if (is_gone && x.rc == DR_DENIED) { /* then this user has not made any either */
-        x.rc = DR_OK;
+    if (is_gone && x.sql.rc == DR_DENIED) { /* then this user has not made any either */
+        x.sql.rc = DR_OK;
     }
     return admin_end(&x);
 }
@@ -189,9 +192,10 @@ enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_
                            struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, &f->id, err);
-    if (!admin_is_stamped(&x) && x.rc == DR_OK) {
-        x.rc = dr_fail(err, DR_CONFLICT,
-                       "the front's table %s is missing or belongs to someone else", f->id.name);
+    if (!admin_is_stamped(&x) && x.sql.rc == DR_OK) {
+        x.sql.rc =
+            dr_fail(err, DR_CONFLICT, "the front's table %s is missing or belongs to someone else",
+                    f->id.name);
     }
     (void)find_servers(&x, f->node_urls, ADD_MISSING);
     engine_of(&x)->lock(&x, wait_ms, wait_ms + LOCK_GRACE_MS);

@@ -19,19 +19,18 @@ enum { TRIAL_WAIT_S = 2, TRIAL_TIME_S = 10, DEADLOCK_WAIT_S_MAX = 15, SAMPLE_ROW
 const json_t *admin_facts(struct admin_script *x, const char *table)
 {
     const char *query =
-        x->dialect == DR_SQL_POSTGRES
-            ? postgres_facts_sql
-            : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
+        x->sql.is_pg ? postgres_facts_sql
+                     : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
     json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
                                             "columns", "rules", "key", "hash", "numbered", "flaws",
                                             "loose", "settings", "outdated", "shards"));
-    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(lines); i++) {
+    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(lines); i++) {
         const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");
         if (json_array_append_new(json_object_getn(facts, line, bytes),
                                   json_string_nocheck(line + bytes + 1)) != 0) {
-            x->rc = dr_fail_text(x->err);
+            x->sql.rc = dr_fail_text(x->sql.err);
         }
     }
     return facts;
@@ -53,14 +52,14 @@ enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **o
                                struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
-    if (x.rc == DR_OK) {
-        x.rc = dr_shard_check_name(table, err);
+    if (x.sql.rc == DR_OK) {
+        x.sql.rc = dr_shard_check_name(table, err);
     }
     const json_t *facts = admin_facts(&x, table);
-    if (x.rc == DR_OK && dr_json_get_length(facts, "columns") == 0) {
-        x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", table);
+    if (dr_json_get_length(facts, "columns") == 0) {
+        dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", table);
     }
-    *out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
+    *out = x.sql.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
     return admin_end(&x);
 }
 
@@ -99,7 +98,7 @@ enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, stru
 {
     struct admin_script x = admin_begin(node, NULL, err);
     const char *seconds = "";
-    if (x.dialect == DR_SQL_MARIADB) {
+    if (x.sql.dialect == DR_SQL_MARIADB) {
         seconds =
             admin_text(&x, "SELECT @@global.innodb_lock_wait_timeout AS s FROM DUAL HAVING s > %d",
                        DEADLOCK_WAIT_S_MAX);
@@ -112,28 +111,30 @@ enum dr_code dr_front_slow_deadlock_s(struct dr_store *node, uint32_t *out, stru
 
 static void begin_trial(struct admin_script *x)
 {
-    if (x->dialect == DR_SQL_POSTGRES) {
-        admin_exec(x, "BEGIN");
-        admin_run(x, "SET LOCAL lock_timeout = '%ds'", TRIAL_WAIT_S);
-        admin_run(x, "SET LOCAL statement_timeout = '%ds'", TRIAL_TIME_S);
+    if (x->sql.is_pg) {
+        dr_sql_begin(&x->sql);
+        dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = '%ds'", TRIAL_WAIT_S);
+        dr_sql_exec(&x->sql, "SET LOCAL statement_timeout = '%ds'", TRIAL_TIME_S);
         return;
     }
     if (strcmp(admin_text(x, "SELECT GET_LOCK(" TRIAL_LOCK ", %d)", TRIAL_TIME_S), "1") != 0 &&
-        x->rc == DR_OK) {
-        x->rc = dr_fail(x->err, DR_BUSY, "another plan is using the table " TRIAL);
+        x->sql.rc == DR_OK) {
+        x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "another plan is using the table " TRIAL);
     }
-    admin_exec(x, "DROP TABLE IF EXISTS " TRIAL);
+    dr_sql_exec(&x->sql, "%s", "DROP TABLE IF EXISTS " TRIAL);
 }
 
 /* What a lost connection leaves is dropped by the next trial. */
 static enum dr_code end_trial(struct admin_script *x)
 {
     struct admin_script end = admin_begin(x->store, NULL, NULL);
-    admin_exec(
-        &end, x->dialect == DR_SQL_POSTGRES
-                  ? "ROLLBACK"
-                  : "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
+    if (x->sql.is_pg) {
+        dr_sql_rollback(&end.sql);
+    } else {
+        dr_sql_exec(&end.sql, "%s",
+                    "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
                     "DROP TABLE IF EXISTS " TRIAL "; DO RELEASE_LOCK(" TRIAL_LOCK "); END IF; END");
+    }
     (void)admin_end(&end);
     return admin_end(x);
 }
@@ -146,11 +147,11 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
     struct admin_script x = admin_begin(node, NULL, &ignored);
     x.id = &id;
     begin_trial(&x);
-    admin_run(&x, "CREATE TABLE " TRIAL " (%s) %s", admin_own_names(&x, columns), extra);
+    dr_sql_exec(&x.sql, "CREATE TABLE " TRIAL " (%s) %s", admin_own_names(&x, columns), extra);
     const json_t *facts = admin_facts(&x, TRIAL);
-    *facts_out = x.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
+    *facts_out = x.sql.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
     (void)end_trial(&x);
-    if (x.dialect == DR_SQL_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
+    if (x.sql.dialect == DR_SQL_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
         return dr_fail(
             err, DR_REFUSED,
             "the unique index on %s would hold only within each shard; add the shard key to it",
@@ -170,9 +171,9 @@ static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
 void admin_need_same_hash(struct admin_script *x, const json_t *before)
 {
     const json_t *now = admin_facts(x, x->id->name);
-    if (x->rc == DR_OK &&
+    if (x->sql.rc == DR_OK &&
         !json_equal(json_object_get(before, "hash"), json_object_get(now, "hash"))) {
-        x->rc = refuse_new_key(before, x->err);
+        x->sql.rc = refuse_new_key(before, x->sql.err);
     }
 }
 
@@ -180,18 +181,18 @@ static enum dr_code judge_change(const struct admin_script *x, const json_t *bef
                                  const json_t *after, bool is_alone)
 {
     if (!json_equal(json_object_get(before, "hash"), json_object_get(after, "hash"))) {
-        return refuse_new_key(before, x->err);
+        return refuse_new_key(before, x->sql.err);
     }
     /* Spider goes on after the highest number of an existing column. */
     if (dr_json_get_length(after, "numbered") > dr_json_get_length(before, "numbered") &&
-        !(x->dialect == DR_SQL_MARIADB && is_alone &&
+        !(x->sql.dialect == DR_SQL_MARIADB && is_alone &&
           dr_json_get_length(after, "columns") == dr_json_get_length(before, "columns"))) {
-        return dr_fail(x->err, DR_REFUSED,
+        return dr_fail(x->sql.err, DR_REFUSED,
                        "every shard and front would number the column by itself and give out the "
                        "same numbers; add a plain column, and fill it through a front");
     }
     return dr_json_get_length(after, "flaws") > dr_json_get_length(before, "flaws")
-               ? refuse_flaw(after, before, x->err)
+               ? refuse_flaw(after, before, x->sql.err)
                : DR_OK;
 }
 
@@ -203,25 +204,26 @@ static const json_t *run_trial(struct admin_script *x, const char *statement,
 {
     const char *name = x->id->name;
     const struct dr_sql_token table = admin_altered_table(x, statement, name);
-    if (x->dialect == DR_SQL_POSTGRES && admin_is_front(x)) {
+    if (x->sql.is_pg && admin_is_front(x)) {
         *before_out = admin_facts(x, name);
         admin_change_postgres_front(x, statement);
         return admin_facts(x, name);
     }
     if (table.len == 0 ||
-        (x->dialect == DR_SQL_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
+        (x->sql.dialect == DR_SQL_MARIADB && admin_has_word(x, statement, "PARTITION"))) {
         return NULL;
     }
-    admin_run(x,
-              x->dialect == DR_SQL_POSTGRES ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
-                                            : "CREATE TABLE " TRIAL " LIKE \"%s\"",
-              name);
+    dr_sql_exec(&x->sql,
+                x->sql.is_pg ? "CREATE TABLE " TRIAL " (LIKE \"%s\" INCLUDING ALL)"
+                             : "CREATE TABLE " TRIAL " LIKE \"%s\"",
+                name);
     const json_t *before = admin_facts(x, TRIAL);
-    *before_out = x->rc == DR_OK ? before : NULL;
-    const char *tried = admin_format(x, "%.*s" TRIAL "%s", (int)(table.at - statement), statement,
-                                     table.at + table.len);
-    admin_exec(x,
-               x->dialect == DR_SQL_MARIADB ? admin_in_strict_mode(x, tried, TRIAL_WAIT_S) : tried);
+    *before_out = x->sql.rc == DR_OK ? before : NULL;
+    const char *tried = dr_sql_format(&x->sql, "%.*s" TRIAL "%s", (int)(table.at - statement),
+                                      statement, table.at + table.len);
+    dr_sql_exec(&x->sql, "%s",
+                x->sql.dialect == DR_SQL_MARIADB ? admin_in_strict_mode(x, tried, TRIAL_WAIT_S)
+                                                 : tried);
     return admin_facts(x, TRIAL);
 }
 
@@ -234,29 +236,29 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     const bool is_front = admin_is_front(&x);
     const char *text = admin_fill(&x, statement);
     const json_t *now = admin_facts(&x, id->name);
-    if (x.rc == DR_OK &&
+    if (x.sql.rc == DR_OK &&
         admin_writes_key(&x, text, id->name, admin_at(json_object_get(now, "key"), 0))) {
-        x.rc = refuse_new_key(now, err);
-    } else if (x.rc == DR_OK && admin_altered_table(&x, text, id->name).len > 0 &&
-               admin_replaces_table(&x, text, is_front && x.dialect == DR_SQL_MARIADB)) {
-        x.rc = dr_fail(err, DR_REFUSED,
-                       "the table's name, and the engine and partitions of a front, cannot be "
-                       "changed; for options of the shards, add --on-fronts never");
+        x.sql.rc = refuse_new_key(now, err);
+    } else if (x.sql.rc == DR_OK && admin_altered_table(&x, text, id->name).len > 0 &&
+               admin_replaces_table(&x, text, is_front && x.sql.dialect == DR_SQL_MARIADB)) {
+        x.sql.rc = dr_fail(err, DR_REFUSED,
+                           "the table's name, and the engine and partitions of a front, cannot be "
+                           "changed; for options of the shards, add --on-fronts never");
     }
-    if (x.rc != DR_OK || !dr_sql_begins_with(text, definitions)) {
+    if (x.sql.rc != DR_OK || !dr_sql_begins_with(text, definitions)) {
         return admin_end(&x);
     }
     const json_t *before = NULL;
     begin_trial(&x);
     const json_t *after = run_trial(&x, text, &before);
-    if (x.rc == DR_OK && before != NULL) {
-        x.rc = judge_change(&x, before, after, is_alone);
-    } else if (x.rc != DR_OK && !is_front) { /* its stand-in lacks some names and rights */
+    if (x.sql.rc == DR_OK && before != NULL) {
+        x.sql.rc = judge_change(&x, before, after, is_alone);
+    } else if (x.sql.rc != DR_OK && !is_front) { /* its stand-in lacks some names and rights */
         dr_err_clear(err);
-        x.rc = DR_OK;
-    } else if (x.rc != DR_OK && x.rc != DR_BUSY && x.rc != DR_UNREACHABLE) {
+        x.sql.rc = DR_OK;
+    } else if (x.sql.rc != DR_OK && x.sql.rc != DR_BUSY && x.sql.rc != DR_UNREACHABLE) {
         dr_wrap(err, "the statement would fail on the front");
-        x.rc = DR_REFUSED;
+        x.sql.rc = DR_REFUSED;
     }
     return end_trial(&x);
 }
@@ -278,9 +280,9 @@ static bool has_stray_row_postgres(struct admin_script *x, const char *key, size
  * the second sample. */
 static bool has_stray_row_spider(struct admin_script *x, const char *key, size_t shard)
 {
-    const char *name = admin_format(x, "\"%s\"", admin_replace(x, key, "\"", "\"\""));
-    const char *sample = admin_format(
-        x,
+    const char *name = dr_sql_format(&x->sql, "\"%s\"", admin_replace(x, key, "\"", "\"\""));
+    const char *sample = dr_sql_format(
+        &x->sql,
         "SELECT CONCAT('_', CHARSET(CONCAT(%s)), ' x''', HEX(CONCAT(%s)), '''') FROM \"%s\" "
         "PARTITION (s%zu) ORDER BY %s LIMIT %d",
         name, name, x->id->name, shard, name, SAMPLE_ROWS);
@@ -299,13 +301,14 @@ enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f, s
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     const char *key = admin_at(json_object_get(admin_facts(&x, f->id.name), "key"), 0);
-    for (size_t shard = 0; x.rc == DR_OK && shard < json_array_size(f->tables); shard++) {
-        if (x.dialect == DR_SQL_POSTGRES ? has_stray_row_postgres(&x, key, shard, f)
-                                         : has_stray_row_spider(&x, key, shard)) {
-            x.rc = dr_fail(err, DR_REFUSED,
-                           "this front would look for rows of %s in other shards: it hashes the "
-                           "key %s differently from the front that wrote them",
-                           admin_at(f->tables, shard), key);
+    for (size_t shard = 0; x.sql.rc == DR_OK && shard < json_array_size(f->tables); shard++) {
+        if (x.sql.is_pg ? has_stray_row_postgres(&x, key, shard, f)
+                        : has_stray_row_spider(&x, key, shard)) {
+            x.sql.rc =
+                dr_fail(err, DR_REFUSED,
+                        "this front would look for rows of %s in other shards: it hashes the "
+                        "key %s differently from the front that wrote them",
+                        admin_at(f->tables, shard), key);
         }
     }
     return admin_end(&x);

@@ -68,7 +68,7 @@ const char *admin_spider_settings(struct admin_script *x, const char *condition)
 static void add_limit(struct admin_script *x, json_t *list, const char *name, const char *effect)
 {
     if (json_array_append_new(list, json_pack("{s:s*,s:s}", "name", name, "effect", effect)) != 0) {
-        x->rc = dr_fail_text(x->err);
+        x->sql.rc = dr_fail_text(x->sql.err);
     }
 }
 
@@ -78,20 +78,20 @@ enum dr_code dr_front_add_limits(struct dr_store *s, bool is_new_table, json_t *
     struct admin_script x = admin_begin(s, NULL, err);
     const bool is_first = json_array_size(list) == 0;
     for (size_t i = 0; is_first && i < sizeof limits / sizeof *limits; i++) {
-        if (limits[i].dialect == x.dialect || limits[i].dialect == BOTH) {
+        if (limits[i].dialect == x.sql.dialect || limits[i].dialect == BOTH) {
             add_limit(&x, list, is_new_table ? limits[i].name : NULL, limits[i].effect);
         }
     }
-    const char *lines = x.dialect == DR_SQL_MARIADB
+    const char *lines = x.sql.dialect == DR_SQL_MARIADB
                             ? admin_spider_settings(&x, "NOT is_set OR origin = 'SQL'")
                             : "";
     if (lines[0] != '\0') {
         add_limit(&x, list, "settings",
-                  admin_format(&x,
-                               "COUNT(*) ... WHERE a = 3 OR b = 4 is wrong unless the front's "
-                               "configuration has these lines: %s. drover tries to set them until "
-                               "the next restart, but the application must reconnect",
-                               lines));
+                  dr_sql_format(&x.sql,
+                                "COUNT(*) ... WHERE a = 3 OR b = 4 is wrong unless the front's "
+                                "configuration has these lines: %s. drover tries to set them until "
+                                "the next restart, but the application must reconnect",
+                                lines));
     }
     return admin_end(&x);
 }

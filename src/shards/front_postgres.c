@@ -23,12 +23,13 @@ enum { DEFAULT_PORT = 5432 };
 
 static void prepare(struct admin_script *x)
 {
-    admin_exec(x, "CREATE EXTENSION IF NOT EXISTS postgres_fdw");
+    dr_sql_exec(&x->sql, "CREATE EXTENSION IF NOT EXISTS postgres_fdw");
 }
 
 static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? "" : admin_format(x, ", %s %s", name, admin_literal(x, value));
+    return value == NULL ? ""
+                         : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
 }
 
 /* With several hosts, libpq tries one after the other until it finds the primary. */
@@ -36,18 +37,18 @@ static const char *address(struct admin_script *x, const struct dr_sqldb_url *ur
                            struct dr_url_part rest)
 {
     const char *hosts = url->socket != NULL ? url->socket : url->host;
-    const char *ports = admin_format(x, "%u", url->port);
+    const char *ports = dr_sql_format(&x->sql, "%u", url->port);
     (void)dr_url_next(&rest, ',');
     const char *wanted = rest.at == NULL ? NULL : "read-write";
     while (rest.at != NULL) {
         struct dr_url_part host = {"", 0};
         uint32_t port = DEFAULT_PORT;
         (void)dr_url_address(dr_url_next(&rest, ','), &host, &port); /* checked by the survey */
-        hosts = admin_format(x, "%s,%.*s", hosts, (int)host.len, host.at);
-        ports = admin_format(x, "%s,%u", ports, port);
+        hosts = dr_sql_format(&x->sql, "%s,%.*s", hosts, (int)host.len, host.at);
+        ports = dr_sql_format(&x->sql, "%s,%u", ports, port);
     }
-    return admin_format(x, "port '%s'%s%s", ports, option(x, "host", hosts),
-                        option(x, "target_session_attrs", wanted));
+    return dr_sql_format(&x->sql, "port '%s'%s%s", ports, option(x, "host", hosts),
+                         option(x, "target_session_attrs", wanted));
 }
 
 /* The mapping is for PUBLIC, so that grants on the front decide who may use it. Only the server's
@@ -57,43 +58,44 @@ static const char *address(struct admin_script *x, const struct dr_sqldb_url *ur
 static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
-    admin_exec(x, "BEGIN");
-    admin_run(
-        x,
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(
+        &x->sql,
         "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
         "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
         "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
         name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
         dr_sql_tls_name(url->tls), option(x, "dbname", url->database),
         option(x, "sslrootcert", url->tls_ca));
-    admin_run(x, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
-              admin_literal(x, url->user == NULL ? "" : url->user),
-              option(x, "password", url->password));
-    admin_exec(x, "COMMIT");
+    dr_sql_exec(&x->sql, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
+                dr_sql_literal(&x->sql, url->user == NULL ? "" : url->user),
+                option(x, "password", url->password));
+    dr_sql_end(&x->sql);
 }
 
 static void set_password(struct admin_script *x, const char *server, const char *password)
 {
-    admin_run(x, "ALTER USER MAPPING FOR PUBLIC SERVER %s OPTIONS (SET password %s)", server,
-              admin_literal(x, password));
+    dr_sql_exec(&x->sql, "ALTER USER MAPPING FOR PUBLIC SERVER %s OPTIONS (SET password %s)",
+                server, dr_sql_literal(&x->sql, password));
 }
 
 static void ask_server(struct admin_script *x, const char *server)
 {
-    admin_exec(x, "BEGIN");
-    admin_run(x,
-              "CREATE FOREIGN TABLE %s () SERVER %s OPTIONS (schema_name 'pg_catalog', table_name "
-              "'pg_am')",
-              server, server);
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(
+        &x->sql,
+        "CREATE FOREIGN TABLE %s () SERVER %s OPTIONS (schema_name 'pg_catalog', table_name "
+        "'pg_am')",
+        server, server);
     (void)admin_list(x, "SELECT 1 FROM %s LIMIT 1", server);
-    admin_exec(x, "ROLLBACK");
+    dr_sql_rollback(&x->sql);
 }
 
 /* Never with CASCADE: a failover may have pointed partitions at it a moment ago. */
 static void drop_server(struct admin_script *x, const char *server)
 {
-    admin_run(
-        x,
+    dr_sql_exec(
+        &x->sql,
         "DO $$BEGIN DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER %s; DROP SERVER IF EXISTS %s; "
         "EXCEPTION WHEN dependent_objects_still_exist THEN END$$",
         server, server);
@@ -101,19 +103,19 @@ static void drop_server(struct admin_script *x, const char *server)
 
 static void tune_servers(struct admin_script *x, const char *prefix)
 {
-    admin_exec(x, admin_replace(x, postgres_servers_sql, "{prefix}", prefix));
+    dr_sql_exec(&x->sql, "%s", admin_replace(x, postgres_servers_sql, "{prefix}", prefix));
 }
 
 static void add_partition(struct admin_script *x, struct admin_layout layout, size_t shard,
                           const char *schema)
 {
     const char *table = admin_at(layout.tables, shard);
-    admin_run(x,
-              "CREATE FOREIGN TABLE \"" ADMIN_PARTITION
-              "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
-              "OPTIONS (schema_name %s, table_name '%s')",
-              table, x->id->name, json_array_size(layout.servers), shard,
-              admin_at(layout.servers, shard), admin_literal(x, schema), table);
+    dr_sql_exec(&x->sql,
+                "CREATE FOREIGN TABLE \"" ADMIN_PARTITION
+                "%s\" PARTITION OF \"%s\" FOR VALUES WITH (MODULUS %zu, REMAINDER %zu) SERVER %s "
+                "OPTIONS (schema_name %s, table_name '%s')",
+                table, x->id->name, json_array_size(layout.servers), shard,
+                admin_at(layout.servers, shard), dr_sql_literal(&x->sql, schema), table);
 }
 
 /* postgres_fdw would leave a row with a new key in its old shard, where no query by key finds it. A
@@ -128,26 +130,28 @@ static void guard_writes(struct admin_script *x)
         "SELECT quote_ident(attname) FROM pg_partitioned_table JOIN pg_attribute ON (attrelid, "
         "attnum) = (partrelid, partattrs[0]) WHERE partrelid = '\"%s\"'::regclass",
         table);
-    admin_exec(x, admin_replace(x, postgres_writes_sql, "{stem}", stem));
-    admin_run(x,
-              "CREATE OR REPLACE TRIGGER drover_writes BEFORE INSERT OR UPDATE OR DELETE ON \"%s\" "
-              "EXECUTE FUNCTION \"" KEY_GUARD "%s\"()",
-              table, stem);
-    admin_run(x,
-              "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
-              "\"" KEY_GUARD "%s\"('%s')",
-              key, table, stem, admin_stamp(x));
-    admin_run(x,
-              "ALTER TABLE ONLY \"%s\" ENABLE ALWAYS TRIGGER drover_key, ENABLE ALWAYS TRIGGER "
-              "drover_writes",
-              table);
+    dr_sql_exec(&x->sql, "%s", admin_replace(x, postgres_writes_sql, "{stem}", stem));
+    dr_sql_exec(
+        &x->sql,
+        "CREATE OR REPLACE TRIGGER drover_writes BEFORE INSERT OR UPDATE OR DELETE ON \"%s\" "
+        "EXECUTE FUNCTION \"" KEY_GUARD "%s\"()",
+        table, stem);
+    dr_sql_exec(
+        &x->sql,
+        "CREATE OR REPLACE TRIGGER drover_key BEFORE UPDATE OF %s ON \"%s\" EXECUTE FUNCTION "
+        "\"" KEY_GUARD "%s\"('%s')",
+        key, table, stem, admin_stamp(x));
+    dr_sql_exec(&x->sql,
+                "ALTER TABLE ONLY \"%s\" ENABLE ALWAYS TRIGGER drover_key, ENABLE ALWAYS TRIGGER "
+                "drover_writes",
+                table);
 }
 
 void admin_enforce_policies(struct admin_script *x, const char *front)
 {
     const char *statement = admin_replace(x, postgres_policies_sql, "{shard}", front);
     statement = admin_replace(x, statement, "{stem}", admin_stem(x, ""));
-    admin_exec(x, admin_replace(x, statement, "{table}", x->id->table));
+    dr_sql_exec(&x->sql, "%s", admin_replace(x, statement, "{table}", x->id->table));
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
@@ -156,11 +160,11 @@ static void declare_key(struct admin_script *x, struct admin_script *model)
 {
     const char *key = admin_text(model, PRIMARY_KEY, model->id->name);
     if (key[0] != '\0' && strcmp(key, admin_text(x, PRIMARY_KEY, x->id->name)) != 0) {
-        admin_exec(x, "SET LOCAL drover.is_changing = on");
-        admin_run(x,
-                  "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
-                  "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
-                  x->id->name, admin_stem(x, ""), admin_stem(x, ""), key);
+        dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
+        dr_sql_exec(&x->sql,
+                    "ALTER TABLE ONLY \"%s\" DROP CONSTRAINT IF EXISTS \"" KEY_GUARD
+                    "%s\", ADD CONSTRAINT \"" KEY_GUARD "%s\" %s",
+                    x->id->name, admin_stem(x, ""), admin_stem(x, ""), key);
     }
 }
 
@@ -168,34 +172,35 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
 {
     const char *schema = admin_text(model, "SELECT current_schema()");
     const char *shape = admin_at(admin_query(model, admin_fill(model, postgres_front_sql)), 0);
-    if (model->rc != DR_OK) {
+    if (model->sql.rc != DR_OK) {
         return;
     }
     if (shape[0] == '\0') {
-        x->rc = dr_fail(x->err, DR_REFUSED,
-                        "a front numbers the rows itself; write GENERATED BY DEFAULT instead of "
-                        "GENERATED ALWAYS AS IDENTITY");
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_REFUSED,
+                    "a front numbers the rows itself; write GENERATED BY DEFAULT instead of "
+                    "GENERATED ALWAYS AS IDENTITY");
     }
-    admin_exec(x, "BEGIN");
-    admin_run(x, "CREATE TABLE \"%s\" %s", x->id->name, shape);
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(&x->sql, "CREATE TABLE \"%s\" %s", x->id->name, shape);
     guard_writes(x);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
     }
     admin_close_partitions(x);
     if (strcmp(x->id->name, x->id->table) != 0) { /* the swap brings its grants */
-        admin_exec(x, admin_closing(x, x->id->name, x->id->table));
+        dr_sql_exec(&x->sql, "%s", admin_closing(x, x->id->name, x->id->table));
     }
     declare_key(x, model);
-    admin_exec(x, postgres_guard_sql);
+    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
     admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
-    admin_exec(x, "COMMIT");
+    dr_sql_end(&x->sql);
 }
 
 static void update(struct admin_script *x, struct admin_script *model)
 {
-    admin_exec(x, "BEGIN");
-    admin_run(x, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
     if (json_array_size(
             admin_list(x,
                        "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
@@ -206,17 +211,17 @@ static void update(struct admin_script *x, struct admin_script *model)
     admin_enforce_policies(x, x->id->name);
     admin_close_exposed(x);
     declare_key(x, model);
-    admin_exec(x, postgres_guard_sql);
-    admin_exec(x, "COMMIT");
+    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
+    dr_sql_end(&x->sql);
 }
 
 /* Readers wait too: a transaction that has read a node would keep its old snapshot there. */
 static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
-    admin_exec(x, "BEGIN");
-    admin_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
-    admin_run(x, "SET LOCAL lock_timeout = %u", wait_ms);
-    admin_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(&x->sql, "SET LOCAL idle_in_transaction_session_timeout = %u", silence_ms);
+    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %u", wait_ms);
+    dr_sql_exec(&x->sql, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->name);
     const char *user = admin_text(
         x,
         "SELECT pg_describe_object(classid, objid, 0) FROM pg_constraint k JOIN pg_depend ON "
@@ -227,16 +232,17 @@ static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
         "pg_has_role(relowner, 'USAGE'))",
         x->id->name);
     if (user[0] != '\0') {
-        x->rc = dr_fail(x->err, DR_REFUSED,
-                        "%s relies on the primary key of %s, which a switch must replace; name all "
-                        "selected columns in its GROUP BY",
-                        user, x->id->name);
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_REFUSED,
+                    "%s relies on the primary key of %s, which a switch must replace; name all "
+                    "selected columns in its GROUP BY",
+                    user, x->id->name);
     }
 }
 
 static void unlock(struct admin_script *x)
 {
-    admin_exec(x, "ROLLBACK");
+    dr_sql_rollback(&x->sql);
 }
 
 static const json_t *unbinding(struct admin_script *x, const char *places)
@@ -249,14 +255,14 @@ static const json_t *unbinding(struct admin_script *x, const char *places)
 void admin_change_postgres_front(struct admin_script *x, const char *statement)
 {
     const json_t *put_back = NULL;
-    admin_exec(x, "SET LOCAL drover.is_changing = on");
+    dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
     if (admin_altered_table(x, statement, x->id->name).len > 0 &&
         admin_has_word(x, statement, "TYPE") && !admin_has_word(x, statement, "RENAME")) {
-        admin_run(x, "LOCK TABLE \"%s\"", x->id->name);
+        dr_sql_exec(&x->sql, "LOCK TABLE \"%s\"", x->id->name);
         put_back = unbinding(x, "2, 1");
         admin_exec_all(x, unbinding(x, "-1, -2"));
     }
-    admin_exec(x, statement);
+    dr_sql_exec(&x->sql, "%s", statement);
     admin_exec_all(x, put_back);
     admin_enforce_policies(x, x->id->name);
     admin_close_partitions(x);
@@ -284,12 +290,12 @@ static void point(struct admin_script *x, struct admin_layout layout)
         admin_put(x, outdated, admin_at(found, i), json_true());
     }
     for (size_t shard = 0; shard < count; shard++) {
-        const char *wanted = admin_format(
-            x, ADMIN_PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
+        const char *wanted = dr_sql_format(
+            &x->sql, ADMIN_PARTITION "%s %s FOR VALUES WITH (modulus %zu, remainder %zu)",
             admin_at(layout.tables, shard), admin_at(layout.servers, shard), count, shard);
         if (json_object_del(outdated, wanted) != 0 &&
             json_array_append_new(missing, json_integer((json_int_t)shard)) != 0) {
-            x->rc = dr_fail_text(x->err);
+            x->sql.rc = dr_fail_text(x->sql.err);
         }
     }
     const json_t *put_back = NULL;
@@ -301,14 +307,14 @@ static void point(struct admin_script *x, struct admin_layout layout)
     const json_t *unused;
     json_object_foreach(outdated, line, unused)
     {
-        admin_run(x, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
+        dr_sql_exec(&x->sql, "DROP FOREIGN TABLE \"%.*s\"", (int)strcspn(line, " "), line);
     }
     for (size_t i = 0; i < json_array_size(missing); i++) {
         add_partition(x, layout, (size_t)json_integer_value(json_array_get(missing, i)), schema);
     }
     admin_exec_all(x, put_back);
     admin_close_partitions(x);
-    admin_exec(x, "COMMIT");
+    dr_sql_end(&x->sql);
 }
 
 const struct admin_front admin_front_postgres = {

@@ -30,15 +30,17 @@ static void prepare(struct admin_script *x)
 {
     const json_t *found = admin_query(
         x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
-    if (x->rc == DR_OK && json_array_size(found) == 0) {
-        x->rc = dr_fail(x->err, DR_REFUSED,
-                        "the front lacks the Spider engine; install mariadb-plugin-spider there");
+    if (x->sql.rc == DR_OK && json_array_size(found) == 0) {
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_REFUSED,
+                    "the front lacks the Spider engine; install mariadb-plugin-spider there");
     }
 }
 
 static const char *option(struct admin_script *x, const char *name, const char *value)
 {
-    return value == NULL ? "" : admin_format(x, ", %s %s", name, admin_literal(x, value));
+    return value == NULL ? ""
+                         : dr_sql_format(&x->sql, ", %s %s", name, dr_sql_literal(&x->sql, value));
 }
 
 static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
@@ -46,11 +48,12 @@ static void add_server(struct admin_script *x, const char *name, const struct dr
 {
     (void)hosts; /* Spider knows one address, which `table node failover` changes */
     if (url->tls >= DR_SQL_TLS_REQUIRE) {
-        x->rc = dr_fail(x->err, DR_REFUSED,
-                        "a node's URL requires TLS, but a Spider front connects without it");
+        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED,
+                            "a node's URL requires TLS, but a Spider front connects without it");
     }
-    admin_run(
-        x, "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
+    dr_sql_exec(
+        &x->sql,
+        "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
         name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
         option(x, "DATABASE", url->database), option(x, "USER", url->user),
         option(x, "PASSWORD", url->password));
@@ -59,7 +62,8 @@ static void add_server(struct admin_script *x, const char *name, const struct dr
 /* Spider reads it when the front is pointed again. */
 static void set_password(struct admin_script *x, const char *server, const char *password)
 {
-    admin_run(x, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server, admin_literal(x, password));
+    dr_sql_exec(&x->sql, "ALTER SERVER %s OPTIONS (PASSWORD %s)", server,
+                dr_sql_literal(&x->sql, password));
 }
 
 static void ask_server(struct admin_script *x, const char *server)
@@ -69,13 +73,13 @@ static void ask_server(struct admin_script *x, const char *server)
 
 static void drop_server(struct admin_script *x, const char *server)
 {
-    admin_run(x, "DROP SERVER IF EXISTS %s", server);
+    dr_sql_exec(&x->sql, "DROP SERVER IF EXISTS %s", server);
 }
 
 static const char *place_of(struct admin_script *x, struct admin_layout layout, size_t shard)
 {
-    return admin_format(x, "srv \"%s\", table \"%s\"", admin_at(layout.servers, shard),
-                        admin_at(layout.tables, shard));
+    return dr_sql_format(&x->sql, "srv \"%s\", table \"%s\"", admin_at(layout.servers, shard),
+                         admin_at(layout.tables, shard));
 }
 
 /* In mode 1 the front counts by itself. By default, every insert would lock the last row of every
@@ -90,13 +94,13 @@ static const char *partitioning(struct admin_script *x, const char *key, struct 
                     shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
     }
     dr_str_addc(&out, ')');
-    return admin_take(x, &out);
+    return dr_sql_keep(&x->sql, &out);
 }
 
 /* Repeats the mode, because reading the partitions' comments would make Spider ask the nodes. */
 static const char *comment(struct admin_script *x)
 {
-    return admin_format(x, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
+    return dr_sql_format(&x->sql, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
 }
 
 /* Spider would send the value of a generated column, which the shard refuses. So the front has an
@@ -107,8 +111,8 @@ static const char *without_expression(struct admin_script *x, const char *line)
     if (from == NULL || memchr(line, '\'', (size_t)(from - line)) != NULL) {
         return line;
     }
-    return admin_format(x, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
-                        strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
+    return dr_sql_format(&x->sql, "%.*s%s COMMENT 'drover: generated'", (int)(from - line), line,
+                         strstr(from, " INVISIBLE") == NULL ? "" : " INVISIBLE");
 }
 
 /* The bytes of a line up to the first `stop` that is outside names and parentheses. */
@@ -137,15 +141,15 @@ static const char *without_order(struct admin_script *x, const char *line)
         return line;
     }
     const bool is_ignored = strcmp(strrchr(line, ' '), " IGNORED") == 0;
-    return admin_format(x, "%.*s) USING HASH" ORDERED "%s", (int)bytes, line,
-                        is_ignored ? " IGNORED" : "");
+    return dr_sql_format(&x->sql, "%.*s) USING HASH" ORDERED "%s", (int)bytes, line,
+                         is_ignored ? " IGNORED" : "");
 }
 
 /* The line of a definition that follows the line break `at`, without its comma. */
 static const char *line_after(struct admin_script *x, const char *at)
 {
     const size_t bytes = strcspn(at + 1, "\n");
-    return admin_format(x, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
+    return dr_sql_format(&x->sql, "%.*s", (int)(bytes - (at[bytes] == ',')), at + 1);
 }
 
 /* The lines of a shard's definition, without the keys that a partitioned table cannot have. A
@@ -155,7 +159,7 @@ static const char *front_columns(struct admin_script *x, const char *from, const
 {
     static const char unique[] = "  UNIQUE";
     /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
-    const char *quoted = admin_format(x, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
+    const char *quoted = dr_sql_format(&x->sql, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
     const char *comma = "(";
     struct dr_str out;
     dr_str_init(&out);
@@ -163,14 +167,14 @@ static const char *front_columns(struct admin_script *x, const char *from, const
         const char *line = line_after(x, at);
         const char *list = strstr(line, "\" (");
         if (dr_starts_with(line, unique) && list != NULL && strstr(list, quoted) == NULL) {
-            line = admin_format(x, " %s", line + strlen(unique));
+            line = dr_sql_format(&x->sql, " %s", line + strlen(unique));
         }
         if (!dr_starts_with(line, "  FULLTEXT") && !dr_starts_with(line, "  SPATIAL")) {
             dr_str_addf(&out, "%s\n%s", comma, without_order(x, without_expression(x, line)));
             comma = ",";
         }
     }
-    return admin_take(x, &out);
+    return dr_sql_keep(&x->sql, &out);
 }
 
 static const char *quoted_key(struct admin_script *x)
@@ -182,16 +186,21 @@ static const char *quoted_key(struct admin_script *x)
                       x->id->name);
 }
 
+static void exec_always(struct admin_script *x, const char *statement)
+{
+    dr_sql_exec(&x->sql, "%s", statement);
+}
+
 /* Goes on if the account lacks the right. `health` then reports what the front is without. */
 static void exec_if_allowed(struct admin_script *x, const char *statement)
 {
-    if (x->rc != DR_OK) {
+    if (x->sql.rc != DR_OK) {
         return;
     }
-    admin_exec(x, statement);
-    if (x->rc != DR_OK && dr_code_retry(x->rc) == DR_RETRY_NEVER) {
-        x->rc = DR_OK;
-        dr_err_clear(x->err);
+    dr_sql_exec(&x->sql, "%s", statement);
+    if (x->sql.rc != DR_OK && dr_code_retry(x->sql.rc) == DR_RETRY_NEVER) {
+        x->sql.rc = DR_OK;
+        dr_err_clear(x->sql.err);
     }
 }
 
@@ -199,16 +208,16 @@ typedef void exec_fn(struct admin_script *x, const char *statement);
 
 static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event, const char *body)
 {
-    const char *name = admin_format(x, "drover_%ss_%s", event, x->id->owner);
+    const char *name = dr_sql_format(&x->sql, "drover_%ss_%s", event, x->id->owner);
     if (json_array_size(admin_list(
             x,
             "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
             "AND EVENT_OBJECT_TABLE = '%s' AND TRIGGER_NAME = '%s'",
             x->id->name, name)) == 0) {
-        exec(x, admin_format(x,
-                             "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
-                             "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
-                             ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
+        exec(x, dr_sql_format(&x->sql,
+                              "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
+                              "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
+                              ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
     }
 }
 
@@ -220,11 +229,11 @@ static void add_triggers(struct admin_script *x, exec_fn *exec)
     const char *key = quoted_key(x);
     add_trigger(x, exec, "delete", FIND_BY_KEY);
     add_trigger(x, exec, "update",
-                admin_format(x,
-                             "IF NOT (NEW.%s <=> OLD.%s) THEN SIGNAL SQLSTATE '0A000' SET "
-                             "MESSAGE_TEXT = 'the shard key cannot be updated; delete the row and "
-                             "insert it again'; ELSE " FIND_BY_KEY "; END IF",
-                             key, key));
+                dr_sql_format(&x->sql,
+                              "IF NOT (NEW.%s <=> OLD.%s) THEN SIGNAL SQLSTATE '0A000' SET "
+                              "MESSAGE_TEXT = 'the shard key cannot be updated; delete the row and "
+                              "insert it again'; ELSE " FIND_BY_KEY "; END IF",
+                              key, key));
 }
 
 /* Leaves alone what an operator has chosen, and a server with Spider tables of somebody else. */
@@ -233,10 +242,10 @@ static void apply_settings(struct admin_script *x)
     const char *lines = admin_spider_settings(x, "NOT is_set AND origin = 'COMPILE-TIME'");
     if (lines[0] != '\0') {
         exec_if_allowed(x,
-                        admin_format(x,
-                                     "IF NOT EXISTS (SELECT 1 FROM mysql.spider_tables WHERE NOT "
-                                     "(LEFT(server, 7) <=> 'drover_')) THEN SET GLOBAL %s; END IF",
-                                     lines));
+                        dr_sql_format(&x->sql,
+                                      "IF NOT EXISTS (SELECT 1 FROM mysql.spider_tables WHERE NOT "
+                                      "(LEFT(server, 7) <=> 'drover_')) THEN SET GLOBAL %s; END IF",
+                                      lines));
     }
 }
 
@@ -244,16 +253,16 @@ void admin_adapt_spider_front(struct admin_script *x, uint32_t wait_s)
 {
     const char *statement = admin_at(admin_query(x, admin_fill(x, mariadb_generated_sql)), 0);
     if (statement[0] != '\0') {
-        admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+        dr_sql_exec(&x->sql, "%s", admin_in_strict_mode(x, statement, wait_s));
     }
     const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
     for (const char *at = strchr(definition, '\n'); at != NULL; at = strchr(at + 1, '\n')) {
         const char *line = line_after(x, at);
         const char *wanted = without_order(x, line);
         if (wanted != line) {
-            statement = admin_format(x, "ALTER TABLE \"%s\" DROP %.*s, ADD %s", x->id->name,
-                                     (int)span_until(line, '('), line, wanted);
-            admin_exec(x, admin_in_strict_mode(x, statement, wait_s));
+            statement = dr_sql_format(&x->sql, "ALTER TABLE \"%s\" DROP %.*s, ADD %s", x->id->name,
+                                      (int)span_until(line, '('), line, wanted);
+            dr_sql_exec(&x->sql, "%s", admin_in_strict_mode(x, statement, wait_s));
         }
     }
 }
@@ -277,28 +286,30 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     const char *from = strchr(admin_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
     const char *upto = from == NULL ? NULL : strstr(from, "\n)");
     if (upto != NULL && key[0] != '\0') {
-        admin_run(x, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s", x->id->name,
-                  front_columns(x, from, upto, key), collation, comment(x),
-                  partitioning(x, key, layout));
-        add_triggers(x, admin_exec);
+        dr_sql_exec(&x->sql, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s",
+                    x->id->name, front_columns(x, from, upto, key), collation, comment(x),
+                    partitioning(x, key, layout));
+        add_triggers(x, exec_always);
         apply_settings(x);
-    } else if (model->rc == DR_OK) {
-        x->rc = dr_fail(x->err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
+    } else if (model->sql.rc == DR_OK) {
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
 }
 
 /* By default Spider would lock the shards as well, and drover could not fence them. */
 static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
-    admin_run(x, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u", silence_ms / 1000);
-    admin_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
-              wait_ms / 1000, wait_ms % 1000, x->id->name);
+    dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u",
+                silence_ms / 1000);
+    dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
+                wait_ms / 1000, wait_ms % 1000, x->id->name);
 }
 
 static void unlock(struct admin_script *x)
 {
-    admin_exec(x, "UNLOCK TABLES");
-    admin_exec(x, "SET SESSION wait_timeout = DEFAULT");
+    dr_sql_exec(&x->sql, "UNLOCK TABLES");
+    dr_sql_exec(&x->sql, "SET SESSION wait_timeout = DEFAULT");
 }
 
 /* A front starts counting from the shards' counters. Those of new copies know nothing of rows that
@@ -329,12 +340,12 @@ static void point(struct admin_script *x, struct admin_layout layout)
     if (from != NULL) {
         hand_over_counter(x, definition, layout);
         from += strlen(before);
-        const char *key = admin_format(x, "%.*s", (int)strcspn(from, "\n") - 1, from);
-        admin_run(x, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
-                  partitioning(x, key, layout));
-    } else if (x->rc == DR_OK) {
-        x->rc = dr_fail(x->err, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
-                        x->id->name);
+        const char *key = dr_sql_format(&x->sql, "%.*s", (int)strcspn(from, "\n") - 1, from);
+        dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
+                    partitioning(x, key, layout));
+    } else if (x->sql.rc == DR_OK) {
+        x->sql.rc = dr_fail(x->sql.err, DR_CONFLICT,
+                            "the front's table %s is no longer partitioned by key", x->id->name);
     }
 }
 

@@ -12,18 +12,19 @@
 /* Servers are shared by all schemas, each of which may have a front of the same table. */
 const char *admin_server_prefix(struct admin_script *x)
 {
-    const char *schema = admin_text(x, x->dialect == DR_SQL_POSTGRES ? "SELECT current_schema()"
-                                                                     : "SELECT DATABASE()");
-    const char *text = admin_format(x, "%s %s", x->id->owner, schema);
-    return admin_format(x, "drover_%016llx_", (unsigned long long)XXH64(text, strlen(text), 0));
+    const char *schema =
+        admin_text(x, x->sql.is_pg ? "SELECT current_schema()" : "SELECT DATABASE()");
+    const char *text = dr_sql_format(&x->sql, "%s %s", x->id->owner, schema);
+    return dr_sql_format(&x->sql, "drover_%016llx_",
+                         (unsigned long long)XXH64(text, strlen(text), 0));
 }
 
 /* Spider reads a table's comment as parameters. Every partition overrides this one. */
 const char *admin_stamp(struct admin_script *x)
 {
-    bool is_spider = x->dialect == DR_SQL_MARIADB && admin_is_front(x);
-    return admin_format(x, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s",
-                        x->id->owner);
+    bool is_spider = x->sql.dialect == DR_SQL_MARIADB && admin_is_front(x);
+    return dr_sql_format(
+        &x->sql, is_spider ? "table \"" DR_SHARD_STAMP "%s\"" : DR_SHARD_STAMP "%s", x->id->owner);
 }
 
 static bool is_postgres_front(struct admin_script *x)
@@ -55,6 +56,5 @@ bool admin_is_stamped(struct admin_script *x)
     if (dr_starts_with(admin_at(admin_comment(x, x->id->name), 0), stamp)) {
         return true;
     }
-    return admin_is_front(x) &&
-           (x->dialect == DR_SQL_POSTGRES ? is_postgres_front(x) : is_spider_front(x));
+    return admin_is_front(x) && (x->sql.is_pg ? is_postgres_front(x) : is_spider_front(x));
 }

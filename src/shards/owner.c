@@ -14,7 +14,7 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
     json_t *owners = admin_keep(&x, json_object());
     const json_t *rows = NULL;
     if (json_array_size(admin_comment(&x, "drover_owners")) > 0) {
-        rows = admin_query(&x, x.dialect == DR_SQL_MARIADB
+        rows = admin_query(&x, x.sql.dialect == DR_SQL_MARIADB
                                    ? "SELECT CONCAT(owner, ' ', catalog_id) FROM drover_owners"
                                    : "SELECT owner || ' ' || catalog_id FROM drover_owners");
     }
@@ -22,10 +22,10 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
         const char *row = admin_at(rows, i);
         size_t bytes = strcspn(row, " ");
         if (json_object_setn_new(owners, row, bytes, json_string(row + bytes + 1)) != 0) {
-            x.rc = dr_fail_text(err);
+            x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = x.rc == DR_OK ? json_incref(owners) : NULL;
+    *out = x.sql.rc == DR_OK ? json_incref(owners) : NULL;
     return admin_end(&x);
 }
 
@@ -33,18 +33,18 @@ enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id, co
                             struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const char *value = admin_literal(&x, catalog);
+    const char *value = dr_sql_literal(&x.sql, catalog);
     admin_ensure_table(
         &x, "drover_owners",
         "owner VARCHAR(64) PRIMARY KEY, catalog_id VARCHAR(64) NOT NULL, map_version "
         "BIGINT NOT NULL");
-    admin_exec(&x, "BEGIN");
-    admin_run(&x, "INSERT INTO drover_owners VALUES ('%s', %s, 0) ON %s catalog_id = %s", id->owner,
-              value,
-              x.dialect == DR_SQL_MARIADB ? "DUPLICATE KEY UPDATE"
-                                          : "CONFLICT (owner) DO UPDATE SET",
-              value);
-    admin_exec(&x, "COMMIT");
+    dr_sql_begin(&x.sql);
+    dr_sql_exec(&x.sql, "INSERT INTO drover_owners VALUES ('%s', %s, 0) ON %s catalog_id = %s",
+                id->owner, value,
+                x.sql.dialect == DR_SQL_MARIADB ? "DUPLICATE KEY UPDATE"
+                                                : "CONFLICT (owner) DO UPDATE SET",
+                value);
+    dr_sql_end(&x.sql);
     return admin_end(&x);
 }
 
@@ -52,11 +52,12 @@ enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id, 
                               struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    admin_exec(&x, "BEGIN");
-    admin_run(
-        &x, "UPDATE drover_owners SET map_version = %lld WHERE owner = '%s' AND map_version < %lld",
+    dr_sql_begin(&x.sql);
+    dr_sql_exec(
+        &x.sql,
+        "UPDATE drover_owners SET map_version = %lld WHERE owner = '%s' AND map_version < %lld",
         (long long)version, id->owner, (long long)version);
-    admin_exec(&x, "COMMIT");
+    dr_sql_end(&x.sql);
     return admin_end(&x);
 }
 
@@ -75,7 +76,7 @@ static const char *made_at(struct admin_script *x)
 /* Two servers may replicate to each other. A DROP on one would then reach the other as well. */
 static bool changes_soon(struct admin_script *x, const char *before)
 {
-    dr_mono_ms until = dr_mono_now() + (x->dialect == DR_SQL_SQLITE ? 0 : REPLICATION_WAIT_MS);
+    dr_mono_ms until = dr_mono_now() + (x->sql.dialect == DR_SQL_SQLITE ? 0 : REPLICATION_WAIT_MS);
     while (strcmp(before, made_at(x)) == 0) {
         if (dr_mono_now() >= until) {
             return false;
@@ -93,15 +94,15 @@ enum dr_code dr_shard_is_same_copy(struct dr_store *a, struct dr_store *b,
     const char *before = made_at(&y);
     *out = before[0] != '\0' && strcmp(before, made_at(&x)) == 0;
     if (*out) { /* two copies may have been made in the same millisecond */
-        admin_exec(&x, "BEGIN");
-        admin_run(
-            &x,
+        dr_sql_begin(&x.sql);
+        dr_sql_exec(
+            &x.sql,
             "UPDATE drover_shards SET created_at = created_at + 1 WHERE name = '%s' AND role = "
             "'shard'",
             id->name);
-        admin_exec(&x, "COMMIT");
+        dr_sql_end(&x.sql);
         *out = changes_soon(&y, before);
     }
     enum dr_code rc = admin_end(&y);
-    return admin_end(&x) == DR_OK ? rc : x.rc;
+    return admin_end(&x) == DR_OK ? rc : x.sql.rc;
 }

@@ -67,21 +67,21 @@ static const char *ask(struct admin_script *x, const char *query)
 
 static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **out)
 {
-    *out = x->rc == DR_OK ? json_incref(result) : NULL;
+    *out = x->sql.rc == DR_OK ? json_incref(result) : NULL;
     return admin_end(x);
 }
 
 static json_t *find_obstacles(struct admin_script *x)
 {
     json_t *all = admin_keep(x, json_array());
-    const char *query = admin_replace(x, dialects[x->dialect].obstacles, "{is_front}",
+    const char *query = admin_replace(x, dialects[x->sql.dialect].obstacles, "{is_front}",
                                       admin_is_stamped(x) ? "TRUE" : "FALSE");
     const json_t *rows = admin_query(x, admin_fill(x, query));
-    for (size_t i = 0; x->rc == DR_OK && i < json_array_size(rows); i++) {
+    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(rows); i++) {
         json_t *one = NULL;
-        x->rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
-                              x->err);
-        if (x->rc != DR_OK || admin_keep(x, one) == NULL ||
+        x->sql.rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
+                                  x->sql.err);
+        if (x->sql.rc != DR_OK || admin_keep(x, one) == NULL ||
             (*dr_json_get_string(one, "if") != '\0' &&
              *admin_text(x, "%s", dr_json_get_string(one, "if")) == '\0')) {
             continue;
@@ -92,7 +92,7 @@ static json_t *find_obstacles(struct admin_script *x)
                 one, "on", json_string(admin_text(x, "%s", dr_json_get_string(one, "show"))));
         }
         if (json_array_append(all, one) != 0) {
-            x->rc = dr_fail_text(x->err);
+            x->sql.rc = dr_fail_text(x->sql.err);
         }
     }
     return all;
@@ -109,18 +109,18 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
                                struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    if (json_array_size(admin_comment(&x, id->name)) == 0 && x.rc == DR_OK) {
-        x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s in %s", id->name,
-                       ask(&x, dialects[x.dialect].schema));
+    if (json_array_size(admin_comment(&x, id->name)) == 0 && x.sql.rc == DR_OK) {
+        x.sql.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s in %s", id->name,
+                           ask(&x, dialects[x.sql.dialect].schema));
     }
-    const char *columns = ask(&x, dialects[x.dialect].columns);
-    const char *key = ask(&x, dialects[x.dialect].key);
-    json_int_t rows = strtoll(ask(&x, dialects[x.dialect].rows), NULL, 10);
-    const char *schema = ask(&x, dialects[x.dialect].schema);
-    json_t *facts =
-        json_pack("{s:s,s:s,s:s,s:I,s:[s,s],s:O?}", "schema", schema, "columns", columns, "key",
-                  key, "rows", rows, "shape", columns, ask(&x, dialects[x.dialect].index_count),
-                  "traits", admin_query(&x, admin_with_settings(&x, dialects[x.dialect].traits)));
+    const char *columns = ask(&x, dialects[x.sql.dialect].columns);
+    const char *key = ask(&x, dialects[x.sql.dialect].key);
+    json_int_t rows = strtoll(ask(&x, dialects[x.sql.dialect].rows), NULL, 10);
+    const char *schema = ask(&x, dialects[x.sql.dialect].schema);
+    json_t *facts = json_pack(
+        "{s:s,s:s,s:s,s:I,s:[s,s],s:O?}", "schema", schema, "columns", columns, "key", key, "rows",
+        rows, "shape", columns, ask(&x, dialects[x.sql.dialect].index_count), "traits",
+        admin_query(&x, admin_with_settings(&x, dialects[x.sql.dialect].traits)));
     return end_with(&x, admin_keep(&x, facts), out);
 }
 
@@ -143,9 +143,9 @@ enum dr_code dr_plain_check_server(struct dr_store *s, bool is_front, struct dr_
     };
     struct admin_script x = admin_begin(s, NULL, err);
     for (int i = 0; i < (is_front ? 2 : 1); i++) {
-        const char *flaw = admin_at(admin_query(&x, flaws[x.dialect][i]), 0);
+        const char *flaw = admin_at(admin_query(&x, flaws[x.sql.dialect][i]), 0);
         if (flaw[0] != '\0') {
-            x.rc = dr_fail(err, DR_REFUSED, "%s", flaw);
+            x.sql.rc = dr_fail(err, DR_REFUSED, "%s", flaw);
         }
     }
     return admin_end(&x);
@@ -155,8 +155,8 @@ enum dr_code dr_plain_check_free(struct dr_store *s, const char *name, struct dr
 {
     struct admin_script x = admin_begin(s, NULL, err);
     if (json_array_size(admin_comment(&x, name)) > 0) {
-        x.rc = dr_fail(err, DR_EXISTS, "the name %s is needed, and a table has it; rename that one",
-                       name);
+        x.sql.rc = dr_fail(err, DR_EXISTS,
+                           "the name %s is needed, and a table has it; rename that one", name);
     }
     return admin_end(&x);
 }
@@ -168,7 +168,7 @@ static json_t *ask_about_indexes(struct admin_script *x, const char *query, cons
                                  const char *name)
 {
     const char *text =
-        admin_with_settings(x, admin_format(x, "%s%s", postgres_indexes_named_sql, query));
+        admin_with_settings(x, dr_sql_format(&x->sql, "%s%s", postgres_indexes_named_sql, query));
     text = admin_replace(x, admin_replace(x, text, "{stem}", stem), "{new}", name);
     return admin_query(x, admin_replace(x, text, "{table}", admin_stem(x, "")));
 }
@@ -180,14 +180,14 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
     const char *line = strchr(ask(x, "SHOW CREATE TABLE \"{shard}\""), '\n');
     const char *comment = admin_at(admin_comment(x, x->id->name), 0);
     const char *of_shard = admin_fill(x, " \"{shard}_"); /* begins names of indexes */
-    const char *of_table = admin_format(x, " \"%s", admin_stem(x, "_"));
+    const char *of_table = dr_sql_format(&x->sql, " \"%s", admin_stem(x, "_"));
     const char *separator = "";
     struct dr_str out;
     dr_str_init(&out);
     dr_str_addf(&out, "CREATE TABLE \"%s\" (", name);
     for (; line != NULL && line[1] == ' '; line = strchr(line + 1, '\n')) {
         int bytes = (int)strcspn(line + 1, "\n");
-        const char *text = admin_format(x, "%.*s", bytes - (line[bytes] == ','), line + 1);
+        const char *text = dr_sql_format(&x->sql, "%.*s", bytes - (line[bytes] == ','), line + 1);
         const char *name_end = strstr(text, "\" ");
         if (strstr(text, "  CONSTRAINT ") != text || name_end == NULL ||
             strstr(name_end, "\" FOREIGN KEY (") != name_end) {
@@ -201,14 +201,14 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
         comment += strcspn(comment, " ");
         comment += *comment == ' ';
     }
-    comment =
-        admin_format(x, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "", comment);
+    comment = dr_sql_format(&x->sql, "%s%s%s", stamp, *stamp != '\0' && *comment != '\0' ? " " : "",
+                            comment);
     if (line != NULL) {
         int bytes = 1 + (int)strcspn(line + 1, "\n");
-        dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, admin_literal(x, comment),
+        dr_str_addf(&out, "%.*s COMMENT=%s%s", bytes, line, dr_sql_literal(&x->sql, comment),
                     line + bytes);
     }
-    return admin_take(x, &out);
+    return dr_sql_keep(&x->sql, &out);
 }
 
 enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *id, const char *name,
@@ -216,19 +216,19 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
 {
     struct admin_script x = admin_begin(s, id, err);
     bool is_shard = dr_plain_is_named(id);
-    const char *stamp = is_shard ? admin_format(&x, DR_SHARD_STAMP "%s", id->owner) : "";
-    if (x.dialect == DR_SQL_MARIADB) {
+    const char *stamp = is_shard ? dr_sql_format(&x.sql, DR_SHARD_STAMP "%s", id->owner) : "";
+    if (x.sql.dialect == DR_SQL_MARIADB) {
         const char *create = mariadb_likeness(&x, name, stamp);
         return end_with(&x, admin_keep(&x, json_pack("[o]", json_string_nocheck(create))), out);
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
     const char *closing = admin_closing(&x, name, id->name);
-    if (x.rc == DR_OK) {
-        x.rc = dr_json_add(all, json_string(closing), err);
+    if (x.sql.rc == DR_OK) {
+        x.sql.rc = dr_json_add(all, json_string(closing), err);
     }
-    if (x.rc == DR_OK && is_shard &&
+    if (x.sql.rc == DR_OK && is_shard &&
         json_array_append_new(all, json_sprintf("COMMENT ON TABLE \"%s\" IS '%s'", name, stamp))) {
-        x.rc = dr_fail_text(err);
+        x.sql.rc = dr_fail_text(err);
     }
     return end_with(&x, all, out);
 }
@@ -236,15 +236,15 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
 /* Spider checks this only now and then, so a front may work at first. */
 static void check_link(struct admin_script *node, struct dr_store *front)
 {
-    struct admin_script x = admin_begin(front, NULL, node->err);
+    struct admin_script x = admin_begin(front, NULL, node->sql.err);
     const char *server = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@datadir) FROM DUAL";
     const char *own = admin_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
-    if (x.rc == DR_OK && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
-        x.rc = dr_fail(x.err, DR_REFUSED,
-                       "it is the front's own server; set spider_same_server_link = 1 there");
+    if (x.sql.rc == DR_OK && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
+        x.sql.rc = dr_fail(x.sql.err, DR_REFUSED,
+                           "it is the front's own server; set spider_same_server_link = 1 there");
     }
     if (admin_end(&x) != DR_OK) {
-        node->rc = x.rc;
+        node->sql.rc = x.sql.rc;
     }
 }
 
@@ -252,10 +252,10 @@ enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
                                  const json_t *definition, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
-    if (x.dialect == DR_SQL_POSTGRES) {
-        admin_exec(&x, "BEGIN");
+    if (x.sql.is_pg) {
+        dr_sql_begin(&x.sql);
         admin_exec_all(&x, definition);
-        admin_exec(&x, "ROLLBACK");
+        dr_sql_rollback(&x.sql);
     } else {
         check_link(&x, front);
     }
@@ -271,7 +271,7 @@ enum dr_code dr_plain_name_indexes(struct dr_store *s, const struct dr_shard_id 
         "to_regclass(quote_ident(original)) "
         "IS NULL";
     struct admin_script x = admin_begin(s, id, err);
-    if (x.dialect == DR_SQL_POSTGRES) {
+    if (x.sql.is_pg) {
         admin_exec_all(&x, ask_about_indexes(&x, renames, admin_stem(&x, DR_PARKED_PLAIN), ""));
     }
     return admin_end(&x);
@@ -302,31 +302,32 @@ static bool is_superseded(const json_t *obstacle, const json_t *present)
 static const char *as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
 {
     const char *charset = dr_json_get_string(obstacle, "charset");
-    return admin_format(x, "sql_mode = %s FOR EXECUTE IMMEDIATE X'%s'",
-                        admin_literal(x, dr_json_get_string(obstacle, "sql_mode")),
-                        admin_text(x, "SELECT HEX(CONVERT(%s USING %s))",
-                                   admin_literal(x, statement),
-                                   *charset == '\0' ? "utf8mb4" : charset));
+    return dr_sql_format(&x->sql, "sql_mode = %s FOR EXECUTE IMMEDIATE X'%s'",
+                         dr_sql_literal(&x->sql, dr_json_get_string(obstacle, "sql_mode")),
+                         admin_text(x, "SELECT HEX(CONVERT(%s USING %s))",
+                                    dr_sql_literal(&x->sql, statement),
+                                    *charset == '\0' ? "utf8mb4" : charset));
 }
 
 /* A trigger keeps the character set and collation of the session that creates it. SET STATEMENT
  * cannot change those. */
 static void exec_as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
 {
-    if (x->rc != DR_OK || *dr_json_get_string(obstacle, "charset") == '\0') {
-        admin_exec(x, statement);
+    if (x->sql.rc != DR_OK || *dr_json_get_string(obstacle, "charset") == '\0') {
+        dr_sql_exec(&x->sql, "%s", statement);
         return;
     }
     struct admin_script end = admin_begin(x->store, x->id, NULL);
-    admin_exec(x, "SET @drover_charset = @@character_set_client, @drover_collation = "
-                  "@@collation_connection");
-    admin_run(x, "SET character_set_client = '%s', collation_connection = '%s'",
-              dr_json_get_string(obstacle, "charset"), dr_json_get_string(obstacle, "collation"));
-    admin_exec(x, statement);
-    admin_exec(&end, "SET character_set_client = @drover_charset, collation_connection = "
-                     "@drover_collation");
-    if (admin_end(&end) != DR_OK && x->rc == DR_OK) {
-        x->rc = dr_fail(x->err, end.rc, "the session's character set could not be restored");
+    dr_sql_exec(&x->sql, "SET @drover_charset = @@character_set_client, @drover_collation = "
+                         "@@collation_connection");
+    dr_sql_exec(&x->sql, "SET character_set_client = '%s', collation_connection = '%s'",
+                dr_json_get_string(obstacle, "charset"), dr_json_get_string(obstacle, "collation"));
+    dr_sql_exec(&x->sql, "%s", statement);
+    dr_sql_exec(&end.sql, "SET character_set_client = @drover_charset, collation_connection = "
+                          "@drover_collation");
+    if (admin_end(&end) != DR_OK && x->sql.rc == DR_OK) {
+        x->sql.rc =
+            dr_fail(x->sql.err, end.sql.rc, "the session's character set could not be restored");
     }
 }
 
@@ -337,15 +338,15 @@ static void run_briefly(struct admin_script *x, const json_t *obstacle, const ch
     if (statement[0] == '\0') {
         return;
     }
-    if (x->dialect == DR_SQL_POSTGRES) {
-        admin_run(x, "SET LOCAL lock_timeout = %u", ms);
-        admin_exec(x, statement);
+    if (x->sql.is_pg) {
+        dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %u", ms);
+        dr_sql_exec(&x->sql, "%s", statement);
     } else { /* without foreign_key_checks, a key is added without copying the table */
         exec_as_written(
             x, obstacle,
-            admin_format(x,
-                         "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, %s",
-                         ms / 1000, ms % 1000, as_written(x, obstacle, statement)));
+            dr_sql_format(&x->sql,
+                          "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, %s",
+                          ms / 1000, ms % 1000, as_written(x, obstacle, statement)));
     }
 }
 
@@ -353,12 +354,12 @@ static void run_briefly(struct admin_script *x, const json_t *obstacle, const ch
 static void validate(struct admin_script *x, const json_t *obstacle)
 {
     struct admin_script attempt = admin_begin(x->store, x->id, NULL);
-    admin_exec(&attempt, "BEGIN");
+    dr_sql_begin(&attempt.sql);
     run_briefly(&attempt, obstacle, "check");
-    admin_exec(&attempt, "COMMIT");
+    dr_sql_end(&attempt.sql);
     if (admin_end(&attempt) == DR_BUSY) {
-        x->rc = dr_fail(x->err, DR_BUSY, "a lock keeps %s from being validated",
-                        dr_json_get_text(obstacle, "name"));
+        x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "a lock keeps %s from being validated",
+                            dr_json_get_text(obstacle, "name"));
     }
 }
 
@@ -367,19 +368,19 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
 {
     struct admin_script x = admin_begin(s, id, err);
     const json_t *present = is_on ? find_obstacles(&x) : NULL;
-    for (size_t i = 0; x.rc == DR_OK && i < json_array_size(obstacles); i++) {
+    for (size_t i = 0; x.sql.rc == DR_OK && i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
         if (is_superseded(one, present)) {
             continue;
         }
-        admin_exec(&x, "BEGIN");
+        dr_sql_begin(&x.sql);
         run_briefly(&x, one, "off");
         if (is_on) {
             run_briefly(&x, one, "on");
             run_briefly(&x, one, "comment");
         }
-        admin_exec(&x, "COMMIT");
-        if (is_on && x.rc == DR_OK) {
+        dr_sql_end(&x.sql);
+        if (is_on && x.sql.rc == DR_OK) {
             validate(&x, one);
         }
     }
@@ -399,7 +400,7 @@ const json_t *admin_detach_all(struct admin_script *x)
         for (size_t k = 0; dr_plain_is_carried(one) && k < sizeof keys / sizeof *keys; k++) {
             json_t *statement = json_object_get(one, keys[k]);
             if (statement != NULL && json_array_append(back, statement) != 0) {
-                x->rc = dr_fail_text(x->err);
+                x->sql.rc = dr_fail_text(x->sql.err);
             }
         }
     }
@@ -410,14 +411,14 @@ const json_t *admin_detach_all(struct admin_script *x)
  * block whose client has died. */
 static void move_trigger(struct admin_script *x, const json_t *trigger)
 {
-    const char *run =
-        admin_format(x, "SET STATEMENT lock_wait_timeout = %u,", (x->id->lock_ms + 999) / 1000);
+    const char *run = dr_sql_format(&x->sql, "SET STATEMENT lock_wait_timeout = %u,",
+                                    (x->id->lock_ms + 999) / 1000);
     const char *parked = dr_json_get_string(trigger, "on");
     const char *moved = admin_replace(x, parked, x->id->name, x->id->table);
     exec_as_written(
         x, trigger,
-        admin_format(
-            x,
+        dr_sql_format(
+            &x->sql,
             "BEGIN NOT ATOMIC %s %s; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN %s %s; "
             "RESIGNAL; END; %s %s; END; END",
             run, as_written(x, trigger, dr_json_get_string(trigger, "off")), run,
@@ -427,7 +428,7 @@ static void move_trigger(struct admin_script *x, const json_t *trigger)
 enum dr_code dr_plain_carry(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const json_t *all = x.dialect == DR_SQL_MARIADB ? find_obstacles(&x) : NULL;
+    const json_t *all = x.sql.dialect == DR_SQL_MARIADB ? find_obstacles(&x) : NULL;
     for (size_t i = 0; i < json_array_size(all); i++) {
         if (dr_plain_is_carried(json_array_get(all, i))) {
             move_trigger(&x, json_array_get(all, i));

@@ -23,13 +23,13 @@ char *dr_shard_closing(const char *table, const char *source)
 const char *admin_closing(struct admin_script *x, const char *table, const char *source)
 {
     const char *readers = source == NULL ? "{}" : admin_text(x, "SELECT " READERS "::text", source);
-    return admin_format(x, CLOSING(ONE_TABLE, "'%s'"), table, readers, postgres_close_sql);
+    return dr_sql_format(&x->sql, CLOSING(ONE_TABLE, "'%s'"), table, readers, postgres_close_sql);
 }
 
 void admin_close_partitions(struct admin_script *x)
 {
-    admin_run(
-        x,
+    dr_sql_exec(
+        &x->sql,
         CLOSING("ARRAY(SELECT inhrelid FROM pg_inherits WHERE inhparent = '\"%s\"'::regclass)",
                 "'{}'"),
         x->id->name, postgres_close_sql);
@@ -39,8 +39,8 @@ void admin_close_exposed(struct admin_script *x)
 {
     const char *all = admin_replace(x, postgres_exposed_sql, "{stamp}", admin_stamp(x));
     const char *is_public = "relname IN ('drover_owners', 'drover_changes')";
-    admin_run(x, CLOSING("ARRAY(%s AND NOT %s)", READERS), all, is_public, x->id->table,
-              postgres_close_sql);
-    admin_run(x, CLOSING("ARRAY(%s AND %s)", "ARRAY[md5('public')]"), all, is_public,
-              postgres_close_sql);
+    dr_sql_exec(&x->sql, CLOSING("ARRAY(%s AND NOT %s)", READERS), all, is_public, x->id->table,
+                postgres_close_sql);
+    dr_sql_exec(&x->sql, CLOSING("ARRAY(%s AND %s)", "ARRAY[md5('public')]"), all, is_public,
+                postgres_close_sql);
 }

@@ -29,7 +29,7 @@ static const char *rename_in(struct admin_script *x, const char *text, const cha
         }
     }
     dr_str_add(&out, text);
-    return admin_take(x, &out);
+    return dr_sql_keep(&x->sql, &out);
 }
 
 enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id *id,
@@ -41,13 +41,13 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
     DR_TRY(rc);
     struct admin_script x = admin_begin(s, id, err);
     (void)admin_keep(&x, definition);
-    for (size_t i = 0; x.rc == DR_OK && i < json_array_size(definition); i++) {
+    for (size_t i = 0; x.sql.rc == DR_OK && i < json_array_size(definition); i++) {
         const char *renamed = rename_in(&x, admin_at(definition, i), name);
         if (json_array_set_new(definition, i, json_string_nocheck(renamed)) != 0) {
-            x.rc = dr_fail_text(err);
+            x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = x.rc == DR_OK ? json_incref(definition) : NULL;
+    *out = x.sql.rc == DR_OK ? json_incref(definition) : NULL;
     return admin_end(&x);
 }
 
@@ -55,7 +55,8 @@ enum dr_code dr_shard_fixed_names(struct dr_store *s, const struct dr_shard_id *
                                   struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const char *query = x.dialect == DR_SQL_POSTGRES ? postgres_other_names : sqlite_other_names;
-    *out = x.dialect == DR_SQL_MARIADB ? NULL : json_incref(admin_query(&x, admin_fill(&x, query)));
+    const char *query = x.sql.is_pg ? postgres_other_names : sqlite_other_names;
+    *out = x.sql.dialect == DR_SQL_MARIADB ? NULL
+                                           : json_incref(admin_query(&x, admin_fill(&x, query)));
     return admin_end(&x);
 }

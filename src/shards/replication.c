@@ -13,10 +13,10 @@ static bool has_rows(struct admin_script *x, const char *query)
 
 static bool has_counted(struct admin_script *x, const char *counters)
 {
-    return has_rows(x, admin_format(x,
-                                    "SELECT 1 FROM information_schema.GLOBAL_STATUS WHERE "
-                                    "VARIABLE_NAME IN (%s) AND VARIABLE_VALUE <> '0'",
-                                    counters));
+    return has_rows(x, dr_sql_format(&x->sql,
+                                     "SELECT 1 FROM information_schema.GLOBAL_STATUS WHERE "
+                                     "VARIABLE_NAME IN (%s) AND VARIABLE_VALUE <> '0'",
+                                     counters));
 }
 
 /* Only an account with SLAVE MONITOR sees a replication that is stopped. */
@@ -54,12 +54,12 @@ enum dr_code dr_front_replication_risk(struct dr_store *s, bool is_new_front, bo
 {
     struct admin_script x = admin_begin(s, NULL, err);
     *out = (struct dr_replication_risk){0};
-    if (x.dialect == DR_SQL_MARIADB && is_new_front) {
+    if (x.sql.dialect == DR_SQL_MARIADB && is_new_front) {
         *out = spider_risk(&x, has_table);
-    } else if (x.dialect == DR_SQL_POSTGRES &&
+    } else if (x.sql.is_pg &&
                has_rows(&x,
-                        admin_format(
-                            &x, "SELECT 1 FROM (%s) s(is_subscribed) WHERE is_subscribed",
+                        dr_sql_format(
+                            &x.sql, "SELECT 1 FROM (%s) s(is_subscribed) WHERE is_subscribed",
                             admin_replace(&x, subscribed_sql, "?::text", "current_schema()")))) {
         *out = (struct dr_replication_risk){
             true, "drover's tables would be published, and would stop a subscription that lacks "

@@ -1,19 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A script is a series of statements on one store. After its first failure it does nothing, and
- * its queries return "" or an empty list. Results live until the script ends. */
+/* A script of sql/db/script.h on a store of shards. Its statements may hold a user's text, and have
+ * no parameters. Results live until the script ends. */
 #pragma once
 
 #include "base/str.h"
 #include "shards/admin.h"
-#include "sql/text/dialect.h"
+#include "sql/db/script.h"
 
 struct admin_script {
+    struct dr_sql_script sql;
     struct dr_store *store;
     const struct dr_shard_id *id; /* may be NULL */
-    enum dr_dialect dialect;
     json_t *kept;
-    enum dr_code rc;
-    struct dr_err *err;
 };
 
 /* Checks the names in `id`, so that they may stand in statements. */
@@ -25,22 +23,18 @@ enum dr_code admin_end(struct admin_script *x);
 json_t *admin_keep(struct admin_script *x, json_t *value);
 void admin_put(struct admin_script *x, json_t *object, const char *key,
                json_t *value); /* takes it */
-const char *admin_format(struct admin_script *x, const char *fmt, ...) DR_PRINTF(2, 3);
-const char *admin_take(struct admin_script *x, struct dr_str *text); /* releases `text` */
-const char *admin_literal(struct admin_script *x, const char *text);
 const char *admin_replace(struct admin_script *x, const char *text, const char *what,
                           const char *with);
 /* Replaces {shard}. Next to a _, it is part of another name and gets dr_shard_short_name. */
 const char *admin_fill(struct admin_script *x, const char *text);
 const char *admin_stem(struct admin_script *x, const char *suffix); /* dr_shard_stem of the table */
-void admin_exec(struct admin_script *x, const char *statement);
 void admin_exec_all(struct admin_script *x, const json_t *statements); /* ignores their rows */
 
+/* The last column of each row, without NULLs. NULL after a failure. */
 json_t *admin_query(struct admin_script *x, const char *statement);
 const char *admin_at(const json_t *list, size_t i);
 bool admin_lists(const json_t *list, const char *text);
-#define admin_run(x, ...) admin_exec(x, admin_format(x, __VA_ARGS__))
-#define admin_list(x, ...) admin_query(x, admin_format(x, __VA_ARGS__))
+#define admin_list(x, ...) admin_query(x, dr_sql_format(&(x)->sql, __VA_ARGS__))
 #define admin_text(x, ...) admin_at(admin_list(x, __VA_ARGS__), 0)
 
 /* A list with the table's comment; empty when there is no such table. */

@@ -50,8 +50,7 @@ const char *admin_with_settings(struct admin_script *x, const char *query)
 
 const json_t *admin_grants(struct admin_script *x)
 {
-    return admin_query(
-        x, admin_fill(x, x->dialect == DR_SQL_POSTGRES ? postgres_grants_sql : mariadb_grants_sql));
+    return admin_query(x, admin_fill(x, x->sql.is_pg ? postgres_grants_sql : mariadb_grants_sql));
 }
 
 enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *id, json_t **out,
@@ -59,20 +58,20 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
 {
     struct admin_script x = admin_begin(s, id, err);
     json_t *all = admin_keep(&x, json_array());
-    for (const char *const *query = dialects[x.dialect].definition; *query != NULL; query++) {
+    for (const char *const *query = dialects[x.sql.dialect].definition; *query != NULL; query++) {
         if (*query == postgres_grants_sql &&
             json_array_append_new(all, json_string(admin_closing(&x, id->name, id->name))) != 0) {
-            x.rc = dr_fail_text(err);
+            x.sql.rc = dr_fail_text(err);
         }
         if (json_array_extend(all, admin_query(&x, admin_with_settings(&x, *query))) != 0 &&
-            x.rc == DR_OK) {
-            x.rc = dr_fail_text(err);
+            x.sql.rc == DR_OK) {
+            x.sql.rc = dr_fail_text(err);
         }
     }
-    if (x.rc == DR_OK && json_array_size(all) == 0) {
-        x.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s", id->name);
+    if (json_array_size(all) == 0) {
+        dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", id->name);
     }
-    *out = x.rc == DR_OK ? json_incref(all) : NULL;
+    *out = x.sql.rc == DR_OK ? json_incref(all) : NULL;
     return admin_end(&x);
 }
 
@@ -80,7 +79,7 @@ char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, con
 {
     struct admin_script x = admin_begin(s, id, NULL);
     const char *text = admin_own_names(&x, columns);
-    char *copy = x.rc == DR_OK ? dr_strdup(text) : NULL;
+    char *copy = x.sql.rc == DR_OK ? dr_strdup(text) : NULL;
     (void)admin_end(&x);
     return copy;
 }
@@ -89,7 +88,7 @@ enum dr_code dr_shard_attachments(struct dr_store *s, const struct dr_shard_id *
                                   struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    *out = json_incref(admin_query(&x, admin_fill(&x, dialects[x.dialect].attachments)));
+    *out = json_incref(admin_query(&x, admin_fill(&x, dialects[x.sql.dialect].attachments)));
     return admin_end(&x);
 }
 
@@ -97,8 +96,8 @@ enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, 
 {
     struct admin_script x = admin_begin(s, id, err);
     /* SQLite keeps statistics only in files whose user has asked for them. */
-    if (x.dialect != DR_SQL_SQLITE || json_array_size(admin_comment(&x, "sqlite_stat1")) > 0) {
-        (void)admin_query(&x, admin_fill(&x, dialects[x.dialect].analyze));
+    if (x.sql.dialect != DR_SQL_SQLITE || json_array_size(admin_comment(&x, "sqlite_stat1")) > 0) {
+        (void)admin_query(&x, admin_fill(&x, dialects[x.sql.dialect].analyze));
     }
     return admin_end(&x);
 }
@@ -106,8 +105,8 @@ enum dr_code dr_shard_analyze(struct dr_store *s, const struct dr_shard_id *id, 
 enum dr_code dr_shard_check_writable(struct dr_store *s, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
-    if (json_array_size(admin_query(&x, dialects[x.dialect].read_only)) > 0) {
-        x.rc = dr_fail(err, DR_READONLY, "it is read-only; use the URL of the primary");
+    if (json_array_size(admin_query(&x, dialects[x.sql.dialect].read_only)) > 0) {
+        x.sql.rc = dr_fail(err, DR_READONLY, "it is read-only; use the URL of the primary");
     }
     return admin_end(&x);
 }

@@ -41,6 +41,7 @@
 #include "base/err.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "sql/db/sqldb.h"
 #include "store/sharded.h"
 #include "store/store.h"
 
@@ -139,10 +140,8 @@ struct dr_shard_ops {
     /* All records on this node; texts into the arena. */
     enum dr_code (*records)(void *impl, struct dr_arena *a, struct dr_shard_record **out,
                             uint32_t *count_out, struct dr_err *err);
-    /* Runs one statement for , and appends the last column of each row to `texts`
-     * (NULL: it has no rows). NULL values are left out. "BEGIN", "COMMIT" and "ROLLBACK" work
-     * everywhere. */
-    enum dr_code (*sql)(void *impl, const char *statement, json_t *texts, struct dr_err *err);
+    /* The store's connection, borrowed, for the scripts of admin.h. */
+    enum dr_code (*connect)(void *impl, struct dr_sqldb **out, struct dr_err *err);
     /* Lets writers through, but keeps or makes the part of a fence that is slow to change. NULL: no
      * part is. */
     enum dr_code (*arm_fence)(void *impl, const struct dr_shard_id *s, struct dr_err *err);

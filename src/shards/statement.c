@@ -8,7 +8,7 @@
 
 static struct dr_sql_token after(const struct admin_script *x, struct dr_sql_token t)
 {
-    return dr_sql_scan_after(x->dialect, t);
+    return dr_sql_scan_after(x->sql.dialect, t);
 }
 
 static struct dr_sql_token first(const struct admin_script *x, const char *text)
@@ -59,7 +59,7 @@ struct dr_sql_token admin_altered_table(const struct admin_script *x, const char
 
 bool admin_has_word(const struct admin_script *x, const char *statement, const char *words)
 {
-    return dr_sql_scan_has_word(x->dialect, statement, words);
+    return dr_sql_scan_has_word(x->sql.dialect, statement, words);
 }
 
 bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider)
@@ -119,8 +119,7 @@ const char *admin_own_names(struct admin_script *x, const char *columns)
     const char *rest = admin_fill(x, columns);
     struct dr_str out;
     dr_str_init(&out);
-    for (struct dr_sql_token t = first(x, rest); x->dialect == DR_SQL_POSTGRES && t.len > 0;
-         t = after(x, t)) {
+    for (struct dr_sql_token t = first(x, rest); x->sql.is_pg && t.len > 0; t = after(x, t)) {
         const struct dr_sql_token name = after(x, t);
         if (dr_sql_token_is(t, "CONSTRAINT") &&
             dr_sql_token_is(after(x, name), "PRIMARY UNIQUE EXCLUDE") &&
@@ -131,5 +130,5 @@ const char *admin_own_names(struct admin_script *x, const char *columns)
         }
     }
     dr_str_add(&out, rest);
-    return admin_take(x, &out);
+    return dr_sql_keep(&x->sql, &out);
 }

@@ -52,7 +52,7 @@ static void drop_sentries(struct admin_script *x)
     for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
         const char *name = admin_stem(x, suffixes[i]);
         if (is_sentry(x, name)) {
-            admin_run(x, "DROP TABLE \"%s\"", name);
+            dr_sql_exec(&x->sql, "DROP TABLE \"%s\"", name);
         }
     }
 }
@@ -61,16 +61,17 @@ static void drop_sentries(struct admin_script *x)
  * PostgreSQL needs an open transaction. */
 static void take_turn(struct admin_script *x)
 {
-    if (x->dialect == DR_SQL_POSTGRES) {
-        admin_run(x, "SET LOCAL lock_timeout = %d", VACUUM_WAIT_MS);
+    if (x->sql.is_pg) {
+        dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %d", VACUUM_WAIT_MS);
         (void)admin_list(x, "SELECT 1 FROM pg_advisory_xact_lock(hashtext('drover swap %s'))",
                          x->id->owner);
         return;
     }
     const char *got =
         admin_text(x, "SELECT GET_LOCK('drover swap %s', %d)", x->id->owner, RENAME_WAIT_S);
-    if (x->rc == DR_OK && strcmp(got, "1") != 0) {
-        x->rc = dr_fail(x->err, DR_BUSY, "an earlier try is still switching %s", x->id->table);
+    if (x->sql.rc == DR_OK && strcmp(got, "1") != 0) {
+        x->sql.rc =
+            dr_fail(x->sql.err, DR_BUSY, "an earlier try is still switching %s", x->id->table);
     }
     drop_sentries(x);
 }
@@ -79,12 +80,12 @@ static void take_turn(struct admin_script *x)
 static void release(const struct admin_script *x)
 {
     struct admin_script end = admin_begin(x->store, x->id, NULL);
-    admin_exec(&end, "DISCLOSE");
-    admin_exec(&end, "ROLLBACK");
-    if (x->dialect == DR_SQL_MARIADB) {
-        admin_exec(&end, "UNLOCK TABLES");
-        admin_exec(&end, "SET SESSION wait_timeout = DEFAULT");
-        admin_run(&end, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
+    dr_sql_keep_locks(&end.sql, false);
+    dr_sql_rollback(&end.sql);
+    if (x->sql.dialect == DR_SQL_MARIADB) {
+        dr_sql_exec(&end.sql, "UNLOCK TABLES");
+        dr_sql_exec(&end.sql, "SET SESSION wait_timeout = DEFAULT");
+        dr_sql_exec(&end.sql, "DO RELEASE_LOCK('drover swap %s')", x->id->owner);
     }
     (void)admin_end(&end); /* a lost connection releases them too */
 }
@@ -96,8 +97,8 @@ static bool is_plain(struct admin_script *x)
     }
     const char *parked = admin_stem(x, DR_PARKED_PLAIN);
     if (json_array_size(admin_comment(x, parked)) > 0) {
-        x->rc = dr_fail(x->err, DR_CONFLICT, "another table has taken the name %s; rename it",
-                        x->id->name);
+        x->sql.rc = dr_fail(x->sql.err, DR_CONFLICT,
+                            "another table has taken the name %s; rename it", x->id->name);
     }
     return true;
 }
@@ -106,17 +107,17 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
                               struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    admin_exec(&x, "ENCLOSE");
+    dr_sql_keep_locks(&x.sql, true);
     take_turn(&x);
     *out = is_plain(&x);
-    if (x.dialect == DR_SQL_POSTGRES && /* a failed swap has left its mirror */
+    if (x.sql.is_pg && /* a failed swap has left its mirror */
         admin_text(&x, "SELECT to_regprocedure('" MIRROR "')::text", admin_stem(&x, ""))[0] !=
             '\0') {
-        admin_run(&x, "SET LOCAL lock_timeout = %u", id->lock_ms);
-        admin_run(&x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
-        admin_run(&x, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(&x, ""));
-        admin_exec(&x, "DISCLOSE");
-        admin_exec(&x, "COMMIT");
+        dr_sql_exec(&x.sql, "SET LOCAL lock_timeout = %u", id->lock_ms);
+        dr_sql_exec(&x.sql, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", id->table);
+        dr_sql_exec(&x.sql, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(&x, ""));
+        dr_sql_keep_locks(&x.sql, false);
+        dr_sql_end(&x.sql);
     }
     release(&x);
     return admin_end(&x);
@@ -125,25 +126,25 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
 static void check_turn(const struct exchange *e, struct admin_script *x)
 {
     take_turn(x);
-    if (is_plain(x) == e->swap->is_to_plain && x->rc == DR_OK) {
-        x->rc = dr_fail(x->err, DR_BUSY, "an earlier try has switched %s", x->id->table);
+    if (is_plain(x) == e->swap->is_to_plain && x->sql.rc == DR_OK) {
+        x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "an earlier try has switched %s", x->id->table);
     }
 }
 
 static void drain(struct exchange *e)
 {
-    if (e->lock.rc == DR_BUSY) {
-        dr_wrap(e->lock.err, "transactions that use %s did not end within %u ms", e->swap->id.table,
-                e->swap->id.lock_ms);
+    if (e->lock.sql.rc == DR_BUSY) {
+        dr_wrap(e->lock.sql.err, "transactions that use %s did not end within %u ms",
+                e->swap->id.table, e->swap->id.lock_ms);
     }
-    if (e->lock.rc == DR_OK) {
-        e->lock.rc = dr_fault_pass("fleet.swap.locked", e->lock.err);
+    if (e->lock.sql.rc == DR_OK) {
+        e->lock.sql.rc = dr_fault_pass("fleet.swap.locked", e->lock.sql.err);
     }
-    if (e->lock.rc == DR_OK) {
-        e->lock.rc = e->swap->drain(e->swap->arg, e->lock.err);
+    if (e->lock.sql.rc == DR_OK) {
+        e->lock.sql.rc = e->swap->drain(e->swap->arg, e->lock.sql.err);
     }
-    if (e->lock.rc == DR_OK) {
-        e->lock.rc = dr_fault_pass("fleet.swap.drained", e->lock.err);
+    if (e->lock.sql.rc == DR_OK) {
+        e->lock.sql.rc = dr_fault_pass("fleet.swap.drained", e->lock.sql.err);
     }
 }
 
@@ -159,13 +160,14 @@ static void lock_postgres(struct exchange *e)
         "v "
         "ON v.oid = ev_class AND relkind = 'v' WHERE refobjid = '\"{shard}\"'::regclass";
     struct admin_script *x = &e->lock;
-    admin_run(x, "LOCK TABLE \"%s\" IN SHARE UPDATE EXCLUSIVE MODE",
-              e->swap->is_to_plain ? e->coming : x->id->table);
-    admin_run(x, "SET LOCAL idle_in_transaction_session_timeout = %u", SILENCE_MS + x->id->lock_ms);
-    admin_run(x, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
+    dr_sql_exec(&x->sql, "LOCK TABLE \"%s\" IN SHARE UPDATE EXCLUSIVE MODE",
+                e->swap->is_to_plain ? e->coming : x->id->table);
+    dr_sql_exec(&x->sql, "SET LOCAL idle_in_transaction_session_timeout = %u",
+                SILENCE_MS + x->id->lock_ms);
+    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %u", x->id->lock_ms);
     if (e->leaving != NULL) {
         admin_exec_all(x, admin_query(x, admin_fill(x, views)));
-        admin_run(x, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->table);
+        dr_sql_exec(&x->sql, "LOCK TABLE \"%s\" IN ACCESS EXCLUSIVE MODE", x->id->table);
     }
 }
 
@@ -193,24 +195,25 @@ static void drain_into_mirror(struct exchange *e)
     check_turn(e, x);
     lock_postgres(e);
     drain(e);
-    admin_exec(x, "SET LOCAL drover.is_changing = on");
+    dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
     admin_exec_all(x, admin_query(x, admin_fill(x, admin_replace(x, postgres_mirror_sql, "{new}",
                                                                  e->coming))));
     const char *xid = admin_text(x, "SELECT pg_current_xact_id()::xid::text");
-    admin_exec(x, "DISCLOSE");
-    admin_exec(x, "COMMIT");
+    dr_sql_keep_locks(&x->sql, false);
+    dr_sql_end(&x->sql);
     dr_fault_mark("fleet.swap.mirrored");
     outwait_snapshots(x, xid);
-    admin_exec(x, "ENCLOSE");
+    dr_sql_keep_locks(&x->sql, true);
 }
 
 static bool roles_can_use_front(struct exchange *e)
 {
     struct admin_script *x = &e->free;
-    admin_exec(x, "BEGIN");
-    admin_exec(x, admin_fill(x, admin_replace(x, postgres_try_roles_sql, "{new}", e->coming)));
-    admin_exec(x, "ROLLBACK");
-    return x->rc == DR_OK;
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(&x->sql, "%s",
+                admin_fill(x, admin_replace(x, postgres_try_roles_sql, "{new}", e->coming)));
+    dr_sql_rollback(&x->sql);
+    return x->sql.rc == DR_OK;
 }
 
 static void swap_postgres(struct exchange *e)
@@ -226,7 +229,7 @@ static void swap_postgres(struct exchange *e)
     check_turn(e, x);
     lock_postgres(e);
     if (has_mirror) { /* without IF EXISTS: another try may have removed it */
-        admin_run(x, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(x, ""));
+        dr_sql_exec(&x->sql, "DROP FUNCTION " MIRROR " CASCADE", admin_stem(x, ""));
     } else {
         drain(e);
     }
@@ -234,16 +237,16 @@ static void swap_postgres(struct exchange *e)
     if (e->swap->has_front) {
         const char *query = admin_replace(x, postgres_handover_sql, "{new}", e->coming);
         query = admin_replace(x, query, "{close}",
-                              admin_literal(x, admin_closing(x, x->id->table, NULL)));
+                              dr_sql_literal(&x->sql, admin_closing(x, x->id->table, NULL)));
         handover = admin_query(x, admin_fill(x, admin_replace(x, query, "{old}", e->leaving)));
     }
-    admin_run(x, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
-    admin_exec(x, "SET LOCAL drover.is_changing = on");
+    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = %d", LATE_LOCK_MS);
+    dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
     if (e->leaving != NULL) {
-        admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", x->id->table, e->leaving);
+        dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" RENAME TO \"%s\"", x->id->table, e->leaving);
     }
     if (e->coming != NULL) {
-        admin_run(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
+        dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" RENAME TO \"%s\"", e->coming, x->id->table);
     }
     admin_exec_all(x, handover);
     admin_exec_all(x, e->swap->has_front ? carried : NULL);
@@ -251,14 +254,14 @@ static void swap_postgres(struct exchange *e)
         admin_enforce_policies(x, x->id->table);
     }
     if (e->swap->has_front) {
-        admin_exec(x, admin_closing(x, e->leaving, x->id->table));
+        dr_sql_exec(&x->sql, "%s", admin_closing(x, e->leaving, x->id->table));
     }
     if (!e->swap->has_front && e->swap->is_to_plain) {
         admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
     }
     dr_fault_mark("fleet.swap.renaming");
-    admin_exec(x, "DISCLOSE");
-    admin_exec(x, "COMMIT");
+    dr_sql_keep_locks(&x->sql, false);
+    dr_sql_end(&x->sql);
 }
 
 /* --- MariaDB --- */
@@ -273,23 +276,25 @@ static void lock_mariadb(struct exchange *e)
                ? "\"{shard}\" WRITE"
                : "\"{shard}\" WRITE, \"{shard}\" AS drover_t READ, \"drover_log_{shard}\" WRITE, "
                  "\"drover_log_{shard}\" AS drover_l WRITE, drover_shards READ");
-    const char *lock = admin_format(x, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
+    const char *lock = dr_sql_format(&x->sql, "LOCK TABLES %s, \"%s\" WRITE", tables, e->leaving);
     uint32_t ms = x->id->lock_ms;
-    admin_run(x, "CREATE TABLE \"%s\" (n INT PRIMARY KEY) COMMENT = '" SENTRY "'", e->leaving);
-    admin_run(x, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
+    dr_sql_exec(&x->sql, "CREATE TABLE \"%s\" (n INT PRIMARY KEY) COMMENT = '" SENTRY "'",
+                e->leaving);
+    dr_sql_exec(&x->sql, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
     if (e->swap->is_to_plain) { /* or Spider would lock the shards as well */
-        admin_exec(x, "SET SESSION spider_local_lock_table = 1");
+        dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1");
     }
-    for (dr_mono_ms until = dr_mono_now() + ms; x->rc == DR_OK && dr_mono_now() < until;) {
-        admin_run(x, "%s NOWAIT", lock);
-        if (x->rc != DR_BUSY) {
+    for (dr_mono_ms until = dr_mono_now() + ms; x->sql.rc == DR_OK && dr_mono_now() < until;) {
+        dr_sql_exec(&x->sql, "%s NOWAIT", lock);
+        if (x->sql.rc != DR_BUSY) {
             return;
         }
-        x->rc = DR_OK;
-        dr_err_clear(x->err);
+        x->sql.rc = DR_OK;
+        dr_err_clear(x->sql.err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
-    admin_run(x, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000, lock);
+    dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000,
+                lock);
 }
 
 /* A front starts counting from the counters of its shards. */
@@ -304,13 +309,14 @@ static void hand_over_counter(struct exchange *e)
         return;
     }
     digits += strlen(before);
-    struct admin_script to = admin_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.err);
-    admin_run(
-        &to,
+    struct admin_script to =
+        admin_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.sql.err);
+    dr_sql_exec(
+        &to.sql,
         "SET STATEMENT max_statement_time = %u.%03u FOR ALTER TABLE \"%s\" AUTO_INCREMENT = %.*s",
         w->id.lock_ms / 1000, w->id.lock_ms % 1000, w->is_to_plain ? e->coming : w->model_name,
         (int)strspn(digits, "0123456789"), digits);
-    e->lock.rc = admin_end(&to);
+    e->lock.sql.rc = admin_end(&to);
 }
 
 struct renaming {
@@ -322,7 +328,7 @@ struct renaming {
 static void *rename_main(void *arg)
 {
     struct renaming *r = arg;
-    admin_exec(r->script, r->statement);
+    dr_sql_exec(&r->script->sql, "%s", r->statement);
     atomic_store(&r->is_over, true);
     return NULL;
 }
@@ -330,13 +336,14 @@ static void *rename_main(void *arg)
 static void wait_for_rename(struct admin_script *x, const struct renaming *r,
                             const char *connection)
 {
-    while (x->rc == DR_OK && json_array_size(admin_list(
-                                 x,
-                                 "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %s AND "
-                                 "STATE = 'Waiting for table metadata lock'",
-                                 connection)) == 0) {
+    while (
+        x->sql.rc == DR_OK &&
+        json_array_size(admin_list(x,
+                                   "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %s AND "
+                                   "STATE = 'Waiting for table metadata lock'",
+                                   connection)) == 0) {
         if (atomic_load(&r->is_over)) {
-            x->rc = dr_fail(x->err, DR_BUSY, "the rename did not wait for the lock");
+            x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "the rename did not wait for the lock");
         }
         (void)dr_wait_ms(1, NULL, NULL);
     }
@@ -349,48 +356,49 @@ static void rename_mariadb(struct exchange *e)
     const char *name = x->id->table;
     const char *connection = admin_text(x, "SELECT CONNECTION_ID()");
     const char *second =
-        e->coming == NULL ? "" : admin_format(x, ", \"%s\" TO \"%s\"", e->coming, name);
+        e->coming == NULL ? "" : dr_sql_format(&x->sql, ", \"%s\" TO \"%s\"", e->coming, name);
     uint32_t ms = 2 * x->id->lock_ms;
     struct renaming r = {
         .script = x,
-        .statement = admin_format(
-            x, "SET STATEMENT max_statement_time = %u.%03u FOR RENAME TABLE \"%s\" TO \"%s\"%s",
+        .statement = dr_sql_format(
+            &x->sql,
+            "SET STATEMENT max_statement_time = %u.%03u FOR RENAME TABLE \"%s\" TO \"%s\"%s",
             ms / 1000, ms % 1000, name, e->leaving, second)};
     pthread_t thread;
-    if (x->rc != DR_OK || pthread_create(&thread, NULL, rename_main, &r) != 0) {
-        e->lock.rc = dr_fail(e->lock.err, DR_BUSY, "the rename could not be started");
+    if (x->sql.rc != DR_OK || pthread_create(&thread, NULL, rename_main, &r) != 0) {
+        e->lock.sql.rc = dr_fail(e->lock.sql.err, DR_BUSY, "the rename could not be started");
         return;
     }
     wait_for_rename(&e->lock, &r, connection);
     dr_fault_mark("fleet.swap.queued");
-    admin_run(&e->lock, "DROP TABLE \"%s\"", e->leaving);
+    dr_sql_exec(&e->lock.sql, "DROP TABLE \"%s\"", e->leaving);
     dr_fault_mark("fleet.swap.renaming");
     release(&e->lock);
     (void)pthread_join(thread, NULL);
-    if (x->rc == DR_OK) {
-        e->lock.rc = DR_OK;
-    } else if (x->rc == DR_EXISTS) { /* the sentry */
-        x->rc = DR_BUSY;
+    if (x->sql.rc == DR_OK) {
+        e->lock.sql.rc = DR_OK;
+    } else if (x->sql.rc == DR_EXISTS) { /* the sentry */
+        x->sql.rc = DR_BUSY;
     }
 }
 
 static void swap_mariadb(struct exchange *e)
 {
-    admin_exec(&e->free, "ENCLOSE");
+    dr_sql_keep_locks(&e->free.sql, true);
     check_turn(e, &e->free);
-    if (e->free.rc != DR_OK) {
+    if (e->free.sql.rc != DR_OK) {
         return;
     }
     if (e->leaving == NULL) {
         drain(e);
-        e->free.rc = e->lock.rc;
-        admin_run(&e->free, "RENAME TABLE \"%s\" TO \"%s\"", e->coming, e->swap->id.table);
+        e->free.sql.rc = e->lock.sql.rc;
+        dr_sql_exec(&e->free.sql, "RENAME TABLE \"%s\" TO \"%s\"", e->coming, e->swap->id.table);
         return;
     }
     lock_mariadb(e);
     drain(e);
     hand_over_counter(e);
-    if (e->lock.rc == DR_OK) {
+    if (e->lock.sql.rc == DR_OK) {
         rename_mariadb(e);
     }
 }
@@ -406,16 +414,16 @@ enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
     const char *front = w->has_front ? admin_stem(&e.lock, DR_FRONT_SPARE) : NULL;
     e.coming = w->is_to_plain ? plain : front;
     e.leaving = w->is_to_plain ? front : plain;
-    admin_exec(&e.lock, "ENCLOSE");
-    if (e.lock.dialect == DR_SQL_POSTGRES) {
+    dr_sql_keep_locks(&e.lock.sql, true);
+    if (e.lock.sql.is_pg) {
         swap_postgres(&e);
     } else {
         swap_mariadb(&e);
     }
     release(&e.lock);
     release(&e.free);
-    if (admin_end(&e.free) != DR_OK && e.lock.rc == DR_OK) {
-        e.lock.rc = dr_fail(err, e.free.rc, "%s", free_err.msg);
+    if (admin_end(&e.free) != DR_OK && e.lock.sql.rc == DR_OK) {
+        e.lock.sql.rc = dr_fail(err, e.free.sql.rc, "%s", free_err.msg);
     }
     return admin_end(&e.lock);
 }
@@ -426,11 +434,11 @@ enum dr_code dr_swap_copy_grants(const struct dr_swap *w, struct dr_err *err)
     shard.name = w->model_name;
     struct admin_script model = admin_begin(w->model, &shard, err);
     const json_t *grants = admin_grants(&model);
-    for (size_t i = 0; model.rc == DR_OK && i < json_array_size(grants); i++) {
+    for (size_t i = 0; model.sql.rc == DR_OK && i < json_array_size(grants); i++) {
         struct admin_script x = admin_begin(w->store, &w->id, err);
-        admin_exec(&x, admin_replace(&x, admin_at(grants, i), shard.name, w->id.table));
+        dr_sql_exec(&x.sql, "%s", admin_replace(&x, admin_at(grants, i), shard.name, w->id.table));
         if (dr_code_retry(admin_end(&x)) != DR_RETRY_NEVER) {
-            model.rc = x.rc;
+            model.sql.rc = x.sql.rc;
         }
     }
     return admin_end(&model);

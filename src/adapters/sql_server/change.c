@@ -113,15 +113,10 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
 {
     *c = (struct sql_store_change){.store = impl, .range = r, .batch = batch, .tally = tally};
     *tally = (struct dr_tally){0};
-    dr_str_init(&c->text);
-    dr_str_init(&c->key_text);
     c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    enum dr_code rc = sql_store_find_node(r->node, err);
-    if (rc == DR_OK) {
-        rc = plan_change(c, err);
-    }
+    DR_TRY(sql_store_find_node(r->node, err));
+    DR_TRY(plan_change(c, err));
     c->table = c->walk.table;
-    DR_TRY(rc);
     return decode_keys(c, err);
 }
 
@@ -152,7 +147,7 @@ uint64_t sql_store_keys_each(const struct sql_store_table *t)
     return fit < most ? fit : most;
 }
 
-void sql_store_add_looked_columns(struct sql_store_change *c, struct sql_store_query *q)
+void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q)
 {
     sql_store_add_read_key(q, c->table);
     if (c->has_values) {
@@ -161,7 +156,7 @@ void sql_store_add_looked_columns(struct sql_store_change *c, struct sql_store_q
     }
 }
 
-void sql_store_add_look(struct sql_store_change *c, struct sql_store_query *q)
+void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q)
 {
     dr_str_add(&q->text, "SELECT ");
     sql_store_add_looked_columns(c, q);
@@ -234,10 +229,9 @@ static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, 
                               struct dr_err *err)
 {
     bool is_selected = condition == SELECTED_ROW;
-    struct sql_store_query q;
     bool is_first = true;
     struct mark m = {.change = c, .state = state};
-    sql_store_query_init(&q, c->store);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_selected ? c->walk.spec.zone : NULL;
     dr_str_add(&q.text, "SELECT ");
     sql_store_add_read_key(&q, c->table);
@@ -250,9 +244,7 @@ static enum dr_code mark_rest(struct sql_store_change *c, const uint64_t *pick, 
     if (condition == UNREFERENCED_ROW) {
         sql_store_add_unreferenced(&q, &c->walk, &is_first);
     }
-    enum dr_code rc = sql_store_query_rows(c->store, &q, take_mark, &m, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, take_mark, &m);
 }
 
 /* A row whose key is equal in the server's collation but has other bytes counts as changed. */
@@ -269,11 +261,10 @@ static void note_strangers(struct sql_store_change *c, const uint64_t *pick, uin
 static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  enum sql_store_look look, uint64_t *left, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
     bool is_locking = look == SQL_STORE_LOOK_LOCK;
     c->strangers = 0;
-    sql_store_query_init(&q, c->store);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = c->has_values ? NULL : c->walk.spec.zone;
     sql_store_add_look(c, &q);
     sql_store_add_from_key(&q, c->table);
@@ -284,18 +275,15 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     }
     dr_str_add(&q.text, " ORDER BY ");
     sql_store_add_key_columns(&q, c->table);
-    dr_str_add(&q.text, is_locking ? sql_store_lock_words(c->store) : "");
-    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
-    sql_store_query_fini(&q);
+    DR_TRY(dr_sql_each(&q, sql_store_take_look, c, "%s",
+                       is_locking ? sql_store_lock_words(c->store) : ""));
     uint64_t rest = pick_absent(c, pick, count, left);
-    DR_TRY(rc);
     if (rest > 0 && is_locking) {
         c->strangers = 0;
-        rc =
-            mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED, err);
+        DR_TRY(mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED,
+                         err));
         rest = pick_absent(c, pick, count, left);
     }
-    DR_TRY(rc);
     if (rest > 0 && !c->has_values) {
         c->strangers = 0;
         DR_TRY(mark_rest(c, left, rest, ANY_ROW, SQL_STORE_CHANGED, err));
@@ -354,21 +342,21 @@ static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
             pick[count++] = i;
         }
     }
-    enum dr_code rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err);
+    DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err));
     sql_store_settle_doubles(c);
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_ABSENT;
         c->tally->same += c->state[i] == SQL_STORE_SAME;
         c->tally->absent += c->state[i] == SQL_STORE_ABSENT;
         c->tally->changed += c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err)
 {
-    struct sql_store_change c;
+    DR_AUTO(change) struct sql_store_change c = {0};
     if (batch->count > 0 && batch->item[0].value != NULL) {
         return sql_store_probe_rows(impl, r, batch, tally, err);
     }
@@ -380,6 +368,5 @@ enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct 
         *tally = (struct dr_tally){0};
         sql_store_table_forget(impl, r->collection);
     }
-    sql_store_change_fini(&c);
     return rc;
 }

@@ -4,58 +4,30 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "base/words.h"
 
-static void keep(struct dr_str *text, struct dr_arena *a, const char **out)
-{
-    *out = dr_arena_strdup(a, dr_str_text(text));
-}
-
-/* Encodes the command that creates the table, and releases `statement`. */
-static void add_table(const struct sql_store_table *t, struct dr_str *statement, struct dr_str *out)
+/* Encodes the command that creates the table. */
+static void add_table(const struct sql_store_table *t, const char *statement, struct dr_str *out)
 {
     const struct dr_store_command create = {.action = DR_DO_CREATE_TABLE,
                                             .schema = t->schema,
                                             .table = t->name,
-                                            .statement = dr_str_text(statement)};
+                                            .statement = statement};
     dr_store_command_encode(&create, out);
-    dr_str_fini(statement);
 }
 
 /* ---- MariaDB ---- */
 
-struct shown {
-    const struct sql_store_table *table;
-    struct dr_str *out;
-};
-
-/* "CREATE TABLE "name" (": the name gets its schema. */
-static enum dr_code take_shown(void *arg, const struct dr_value *v, uint32_t count,
-                               struct dr_err *err)
+/* In "CREATE TABLE "name" (", the name gets its schema. */
+static void create_mariadb(struct dr_sql_script *x, const struct sql_store_table *t,
+                           struct dr_str *out)
 {
-    struct shown *s = arg;
-    DR_AUTO(str) struct dr_str head = {0};
-    static const char create[] = "CREATE TABLE ";
-    dr_str_add(&head, create);
-    dr_sql_quote_name(&head, s->table->name);
-    bool is_known =
-        count == 2 && v[1].len > head.len && memcmp(v[1].data, head.data, head.len) == 0;
-    if (is_known) {
-        struct dr_str statement;
-        dr_str_init(&statement);
-        dr_str_addf(&statement, "%s%s", create, s->table->quoted);
-        dr_str_addn(&statement, (const char *)v[1].data + head.len, v[1].len - head.len);
-        add_table(s->table, &statement, s->out);
+    const struct dr_sql_rows rows = dr_sql_query(x, "SHOW CREATE TABLE %s", t->quoted);
+    const char *head = dr_sql_format(x, "CREATE TABLE %s", dr_sql_name(x, t->name));
+    const char *shown = dr_sql_cell(&rows, 0, 1);
+    if (rows.columns == 2 && dr_starts_with(shown, head)) {
+        add_table(t, dr_sql_format(x, "CREATE TABLE %s%s", t->quoted, shown + strlen(head)), out);
     }
-    return DR_OK;
-}
-
-static enum dr_code create_mariadb(struct sql_store *s, const struct sql_store_table *t,
-                                   struct dr_str *out, struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct shown shown = {.table = t, .out = out};
-    dr_str_addf(&sql, "SHOW CREATE TABLE %s", t->quoted);
-    return dr_sqldb_query(s->db, dr_str_text(&sql), NULL, 0, take_shown, &shown, err);
 }
 
 /* ---- PostgreSQL ---- */
@@ -150,107 +122,73 @@ static const char index_sql[] =
     " AND i.indisvalid AND NOT EXISTS (SELECT 1 FROM pg_catalog.pg_constraint f WHERE f.conindid = "
     "i.indexrelid AND f.conrelid = i.indrelid AND f.contype IN ('p', 'u', 'x')) ORDER BY 1";
 
-struct pieces {
-    struct dr_str text;
-    const char *between;  /* NULL: each row is a statement, and becomes a command */
-    struct dr_str second; /* of the rows' second column */
-};
-
-static void add_piece(struct dr_str *to, const char *between, const struct dr_value *v)
+static struct dr_sql_rows ask(struct dr_sql_script *x, const struct sql_store_table *t,
+                              const char *sql)
 {
-    if (v->type == DR_V_TEXT && between == NULL) {
-        DR_AUTO(free) char *text = dr_strndup(v->data, v->len);
-        dr_store_command_encode(
-            &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, to);
-    } else if (v->type == DR_V_TEXT) {
-        dr_str_add(to, to->len > 0 ? between : "");
-        dr_str_addn(to, v->data, v->len);
+    dr_sql_bind_text(x, t->schema);
+    dr_sql_bind_text(x, t->name);
+    if (sql == sequence_sql || sql == foreign_key_sql) {
+        dr_sql_bind_text(x, t->quoted);
     }
+    return dr_sql_query(x, "%s", sql);
 }
 
-static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t count,
-                               struct dr_err *err)
+/* Joins the texts of a column. Without `between`, each is a statement and becomes a command. */
+static const char *join(struct dr_sql_script *x, struct dr_sql_rows rows, uint32_t column,
+                        const char *between)
 {
-    struct pieces *p = arg;
-    add_piece(&p->text, p->between, &v[0]);
-    if (count > 1) {
-        add_piece(&p->second, p->between, &v[1]);
-    }
-    return DR_OK;
-}
-
-static enum dr_code ask_pieces(struct sql_store *s, const struct sql_store_table *t,
-                               const char *sql, bool with_name, struct pieces *p,
-                               struct dr_err *err)
-{
-    struct dr_value param[3] = {sql_store_text(t->schema), sql_store_text(t->name),
-                                sql_store_text(t->quoted)};
-    return dr_sqldb_query(s->db, sql, param, with_name ? 3 : 2, take_piece, p, err);
-}
-
-enum { P_ODD, P_SEQUENCE, P_LINE, P_CONSTRAINT, P_TAIL, P_INDEX, P_FOREIGN_KEY, PIECES };
-
-static enum dr_code create_postgres(struct sql_store *s, const struct sql_store_table *t,
-                                    struct dr_str *out, struct dr_str *warning, struct dr_err *err)
-{
-    static const struct {
-        const char *sql;
-        const char *between;
-    } asked[PIECES] = {
-        [P_ODD] = {odd_sql, ""},
-        [P_SEQUENCE] = {sequence_sql, NULL},
-        [P_LINE] = {line_sql, ",\n    "},
-        [P_CONSTRAINT] = {constraint_sql, ",\n    "},
-        [P_TAIL] = {tail_sql, ""},
-        [P_INDEX] = {index_sql, NULL},
-        [P_FOREIGN_KEY] = {foreign_key_sql, NULL},
-    };
-    struct pieces p[PIECES];
-    enum dr_code rc = DR_OK;
-    for (int i = 0; i < PIECES; i++) {
-        p[i] = (struct pieces){.between = asked[i].between};
-        dr_str_init(&p[i].text);
-        dr_str_init(&p[i].second);
-    }
-    for (int i = 0; rc == DR_OK && i < PIECES; i++) {
-        rc = ask_pieces(s, t, asked[i].sql, i == P_SEQUENCE || i == P_FOREIGN_KEY, &p[i], err);
-        if (i == P_ODD && p[i].text.len > 0) {
-            dr_str_addf(warning, "%sit could not be made again exactly: %s",
-                        warning->len > 0 ? "; " : "", dr_str_text(&p[i].text));
-            goto out;
+    struct dr_str all = {0};
+    for (size_t i = 0; i < rows.count; i++) {
+        const char *text = rows.at[i][column].text;
+        if (text != NULL && between == NULL) {
+            dr_store_command_encode(
+                &(struct dr_store_command){.action = DR_DO_STATEMENT, .statement = text}, &all);
+        } else if (text != NULL) {
+            dr_str_addf(&all, "%s%s", all.len > 0 ? between : "", text);
         }
     }
-    struct dr_str table;
-    dr_str_init(&table);
-    dr_str_addf(&table, "CREATE %sTABLE %s (\n    %s", dr_str_text(&p[P_TAIL].second), t->quoted,
-                dr_str_text(&p[P_LINE].text));
-    dr_str_addf(&table, "%s%s)%s", p[P_CONSTRAINT].text.len > 0 ? ",\n    " : "",
-                dr_str_text(&p[P_CONSTRAINT].text), dr_str_text(&p[P_TAIL].text));
-    dr_str_add(out, dr_str_text(&p[P_SEQUENCE].text));
-    add_table(t, &table, out);
-    const struct dr_str *const after[] = {&p[P_SEQUENCE].second, &p[P_INDEX].text,
-                                          &p[P_FOREIGN_KEY].text};
+    return dr_sql_keep(x, &all);
+}
+
+static void create_postgres(struct dr_sql_script *x, const struct sql_store_table *t,
+                            struct dr_str *out, struct dr_str *warning)
+{
+    static const char next_line[] = ",\n    ";
+    const char *oddity = join(x, ask(x, t, odd_sql), 0, "");
+    if (oddity[0] != '\0') {
+        dr_str_addf(warning, "%sit could not be made again exactly: %s",
+                    warning->len > 0 ? "; " : "", oddity);
+        return;
+    }
+    const struct dr_sql_rows sequences = ask(x, t, sequence_sql);
+    const char *columns = join(x, ask(x, t, line_sql), 0, next_line);
+    const char *constraints = join(x, ask(x, t, constraint_sql), 0, next_line);
+    const struct dr_sql_rows tail = ask(x, t, tail_sql);
+    const char *indexes = join(x, ask(x, t, index_sql), 0, NULL);
+    const char *foreign_keys = join(x, ask(x, t, foreign_key_sql), 0, NULL);
+    dr_str_add(out, join(x, sequences, 0, NULL));
+    add_table(t,
+              dr_sql_format(x, "CREATE %sTABLE %s (\n    %s%s%s)%s", dr_sql_cell(&tail, 0, 1),
+                            t->quoted, columns, constraints[0] != '\0' ? next_line : "",
+                            constraints, dr_sql_cell(&tail, 0, 0)),
+              out);
+    const char *const after[] = {join(x, sequences, 1, NULL), indexes, foreign_keys};
     for (size_t i = 0; i < sizeof after / sizeof after[0]; i++) {
-        dr_str_addf(out, "%s%s", after[i]->len > 0 ? "\n" : "", dr_str_text(after[i]));
+        dr_str_addf(out, "%s%s", after[i][0] != '\0' ? "\n" : "", after[i]);
     }
-out:
-    for (int i = 0; i < PIECES; i++) {
-        dr_str_fini(&p[i].text);
-        dr_str_fini(&p[i].second);
-    }
-    return rc;
 }
 
 enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_table *t,
                                    struct dr_arena *a, const char **out, struct dr_str *warning,
                                    struct dr_err *err)
 {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     DR_AUTO(str) struct dr_str text = {0};
-    *out = NULL;
-    DR_TRY(s->is_pg ? create_postgres(s, t, &text, warning, err)
-                    : create_mariadb(s, t, &text, err));
-    if (text.len > 0) {
-        keep(&text, a, out);
+    if (s->is_pg) {
+        create_postgres(&x, t, &text, warning);
+    } else {
+        create_mariadb(&x, t, &text);
     }
-    return DR_OK;
+    *out = dr_sql_ok(&x) && text.len > 0 ? dr_arena_strdup(a, text.data) : NULL;
+    return x.rc;
 }

@@ -51,21 +51,24 @@ static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc,
     return rc;
 }
 
-enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, const char *point,
-                                  struct dr_err *err)
+static enum dr_code commit(const struct sql_store_change *c, struct dr_err *err)
 {
-    if (rc == DR_OK) {
-        rc = dr_sqldb_commit(c->store->db, err);
-        if (rc == DR_OK && dr_fault_pass(point, err) != DR_OK) {
-            rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
-        }
-    } else {
-        dr_sqldb_rollback(c->store->db);
+    DR_TRY(dr_sqldb_commit(c->store->db, err));
+    if (dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
     }
+    return DR_OK;
+}
+
+enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err)
+{
     if (rc != DR_OK) {
-        sql_store_table_forget(c->store, c->range->collection);
-        c->table = NULL;
+        dr_sqldb_rollback(c->store->db);
+    } else if ((rc = commit(c, err)) == DR_OK) {
+        return DR_OK;
     }
+    sql_store_table_forget(c->store, c->range->collection);
+    c->table = NULL;
     return rc;
 }
 
@@ -107,7 +110,7 @@ static bool is_span(const struct sql_store_change *c)
     return is_plain && (c->store->is_pg || !sql_store_has_subquery(&c->walk));
 }
 
-static void add_side(struct sql_store_change *c, struct sql_store_query *q,
+static void add_side(struct sql_store_change *c, struct dr_sql_script *q,
                      const struct dr_value *key, uint32_t from, const char *sign)
 {
     const struct sql_store_table *t = c->table;
@@ -122,7 +125,7 @@ static void add_side(struct sql_store_change *c, struct sql_store_query *q,
     dr_str_addc(&q->text, ')');
 }
 
-static void add_span(struct sql_store_change *c, struct sql_store_query *q, bool *is_first)
+static void add_span(struct sql_store_change *c, struct dr_sql_script *q, bool *is_first)
 {
     const struct sql_store_table *t = c->table;
     const struct dr_value *first = c->key;
@@ -148,41 +151,40 @@ static void add_span(struct sql_store_change *c, struct sql_store_query *q, bool
     sql_store_add_selection(q, &c->walk, is_first);
 }
 
-static enum dr_code lock_span(struct sql_store_change *c, bool *is_whole_out, struct dr_err *err)
+/* Whether exactly the batch was seen, unchanged. */
+static bool is_whole(const struct sql_store_change *c)
 {
-    struct sql_store_query q;
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        if (c->state[i] != SQL_STORE_SAME) {
+            return false;
+        }
+    }
+    return c->strangers == 0;
+}
+
+static enum dr_code lock_span(struct sql_store_change *c, struct dr_err *err)
+{
     bool is_first = true;
     c->strangers = 0;
-    sql_store_query_init_in(&q, c->store, &c->walk);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     sql_store_add_look(c, &q);
     sql_store_add_from(&q, &c->walk);
     add_span(c, &q, &is_first);
     sql_store_add_order(&q, &c->walk, false);
-    dr_str_addf(&q.text, " LIMIT %" PRIu64 "%s", c->batch->count + 1,
-                sql_store_lock_words(c->store));
-    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
-    sql_store_query_fini(&q);
-    *is_whole_out = rc == DR_OK && c->strangers == 0;
-    for (uint64_t i = 0; *is_whole_out && i < c->batch->count; i++) {
-        *is_whole_out = c->state[i] == SQL_STORE_SAME;
-    }
-    return rc;
+    return dr_sql_each(&q, sql_store_take_look, c, " LIMIT %" PRIu64 "%s", c->batch->count + 1,
+                       sql_store_lock_words(c->store));
 }
 
 /* If *is_done_out is false, the count was wrong and the caller must roll back. */
 static enum dr_code delete_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
-    uint64_t affected = 0;
-    sql_store_query_init_in(&q, c->store, &c->walk);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     add_span(c, &q, &is_first);
     sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
-    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
-    sql_store_query_fini(&q);
-    *is_done_out = rc == DR_OK && affected == c->batch->count;
-    return rc;
+    *is_done_out = dr_sql_send(&q, NULL, NULL) == DR_OK && q.count == c->batch->count;
+    return q.rc;
 }
 
 /* MariaDB can switch lock waits off for one statement; MySQL cannot. */
@@ -204,7 +206,7 @@ enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err)
 
 /* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
  * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
-void sql_store_add_delete(const struct sql_store_change *c, struct sql_store_query *q)
+void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q)
 {
     dr_str_addf(&q->text, "%sDELETE FROM %s",
                 can_skip_waits(c->store) ? "SET STATEMENT innodb_lock_wait_timeout=0 FOR " : "",
@@ -215,35 +217,27 @@ void sql_store_add_delete(const struct sql_store_change *c, struct sql_store_que
  * after a moment. */
 static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
     c->strangers = 0;
     DR_TRY(sql_store_limit_lock_waits(c->store, err));
-    sql_store_query_init_in(&q, c->store, &c->walk);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     sql_store_add_delete(c, &q);
     add_span(c, &q, &is_first);
     sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
     dr_str_add(&q.text, " RETURNING ");
     sql_store_add_looked_columns(c, &q);
-    enum dr_code rc = sql_store_query_rows(c->store, &q, sql_store_take_look, c, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, sql_store_take_look, c);
 }
 
 /* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
  * exactly the batch was deleted; the caller then lists the rows by key. */
 static enum dr_code take_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
-    bool is_whole = false;
-    enum dr_code rc = delete_and_look(c, err);
-    is_whole = rc == DR_OK && c->strangers == 0;
-    for (uint64_t i = 0; is_whole && i < c->batch->count; i++) {
-        is_whole = c->state[i] == SQL_STORE_SAME;
-    }
-    if (rc == DR_OK && is_whole) {
-        rc = sql_store_check_epoch(c, err); /* the table's lock keeps the definition as it is now */
-        *is_done_out = rc == DR_OK;
-        return rc;
+    const enum dr_code rc = delete_and_look(c, err);
+    if (rc == DR_OK && is_whole(c)) {
+        DR_TRY(sql_store_check_epoch(c, err)); /* the table's lock keeps the definition as it is */
+        *is_done_out = true;
+        return DR_OK;
     }
     if (rc != DR_OK && rc != DR_BUSY) {
         return rc;
@@ -261,24 +255,20 @@ static enum dr_code take_span(struct sql_store_change *c, bool *is_done_out, str
 static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                 struct dr_err *err)
 {
-    struct sql_store_query q;
-    uint64_t affected = 0;
-    sql_store_query_init(&q, c->store);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = zone_of_triggers(c);
     sql_store_add_delete(c, &q);
     dr_str_add(&q.text, " WHERE ");
     sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
     sql_store_add_delete_order(&q, c->table, count);
-    enum dr_code rc = sql_store_query_exec(c->store, &q, &affected, err);
-    sql_store_query_fini(&q);
-    c->has_yielded = rc == DR_BUSY && can_skip_waits(c->store);
-    DR_TRY(rc);
-    if (affected != count) {
+    c->has_yielded = dr_sql_send(&q, NULL, NULL) == DR_BUSY && can_skip_waits(c->store);
+    DR_TRY(q.rc);
+    if (q.count != count) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: %" PRIu64 " rows were deleted where %" PRIu64
                        " were locked; something on the server changes what DELETE does, so it was "
                        "rolled back",
-                       c->table->shown, affected, count);
+                       c->table->shown, q.count, count);
     }
     return DR_OK;
 }
@@ -307,13 +297,12 @@ static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick
 
 static enum dr_code erase_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
-    bool is_whole = false;
     *is_done_out = false;
     if (sql_store_can_delete_first(c->store, c->table)) {
         return take_span(c, is_done_out, err);
     }
-    DR_TRY(lock_span(c, &is_whole, err));
-    if (!is_whole) {
+    DR_TRY(lock_span(c, err));
+    if (!is_whole(c)) {
         return DR_OK;
     }
     DR_TRY(sql_store_check_epoch(c, err)); /* the locks keep the definition as it is now */
@@ -342,45 +331,39 @@ static enum dr_code tell_stayers(const struct sql_store_change *c, struct dr_err
     return c->range->before_partial_commit(c->range->arg, err);
 }
 
+/* All of the transaction but its ends. */
+static enum dr_code delete_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                  bool is_span_tried, struct dr_err *err)
+{
+    bool is_done = false;
+    DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
+    if (is_span_tried) {
+        DR_TRY(erase_span(c, &is_done, err));
+    }
+    if (!is_done) {
+        DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err));
+        DR_TRY(sql_store_check_epoch(c, err));
+        DR_TRY(delete_same(c, pick, count, err));
+        DR_TRY(tell_stayers(c, err));
+    }
+    if (c->range->before_commit != NULL) {
+        mark_stayers(c);
+        DR_TRY(dr_sqldb_watch(c->store->db, true, err)); /* the hook commits elsewhere */
+        DR_TRY(c->range->before_commit(c->range->arg, err));
+    }
+    return dr_fault_pass("store.sql.erase.deleted", err);
+}
+
 static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  bool is_span_tried, struct dr_err *err)
 {
-    bool is_done = false;
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    enum dr_code rc = dr_fault_pass("store.sql.erase.begun", err);
-    if (rc == DR_OK && is_span_tried) {
-        rc = erase_span(c, &is_done, err);
-    }
-    if (rc == DR_OK && !is_done) {
-        rc = sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err);
-        if (rc == DR_OK) {
-            rc = sql_store_check_epoch(c, err);
-        }
-        if (rc == DR_OK) {
-            rc = delete_same(c, pick, count, err);
-        }
-        if (rc == DR_OK) {
-            rc = tell_stayers(c, err);
-        }
-    }
-    if (rc == DR_OK && c->range->before_commit != NULL) {
-        mark_stayers(c);
-        if ((rc = dr_sqldb_watch(c->store->db, true, err)) == DR_OK) { /* it commits elsewhere */
-            rc = c->range->before_commit(c->range->arg, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("store.sql.erase.deleted", err);
-    }
+    const enum dr_code rc = delete_picked(c, pick, count, is_span_tried, err);
     if (rc != DR_OK) {
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
     }
-    DR_TRY(dr_sqldb_commit(c->store->db, err));
-    if (dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
-        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
-    }
-    return DR_OK;
+    return commit(c, err);
 }
 
 /* One transaction, counted. The items of one that failed or gave way count as locked. */
@@ -446,15 +429,15 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
         }
     }
     DR_TRY(try_erase(c, pick, count, is_span(c), err));
-    enum dr_code rc = erase_locked(c, pick, err);
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        c->batch->item[i].has_stayed = c->is_double[i] || c->state[i] != SQL_STORE_SAME;
+    DR_TRY(erase_locked(c, pick, err));
+    mark_stayers(c);
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         c->tally->changed += !c->is_double[i] &&
                              (c->state[i] == SQL_STORE_CHANGED || c->state[i] == SQL_STORE_LOCKED);
     }
     /* An item that is listed twice counts as absent the second time. */
     c->tally->absent = c->batch->count - c->tally->erased - c->tally->changed;
-    return rc;
+    return DR_OK;
 }
 
 /* See dr_range.may_commit. */
@@ -466,16 +449,14 @@ static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
         !sql_store_can_delete_first(c->store, c->table)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sqldb_begin(c->store->db, err);
-    if (rc == DR_OK) {
-        rc = take_span(c, &is_done, err);
-    }
+    DR_TRY(dr_sqldb_begin(c->store->db, err));
+    const enum dr_code rc = take_span(c, &is_done, err);
     if (rc != DR_OK || !is_done || !c->range->may_commit(c->range->arg)) {
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
     }
     *c->tally = (struct dr_tally){.erased = c->batch->count};
-    return sql_store_end_change(c, DR_OK, "store.sql.erase.committed", err);
+    return sql_store_end_change(c, DR_OK, err);
 }
 
 /* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
@@ -487,62 +468,56 @@ static enum dr_code delete_keys(struct sql_store_change *c, struct dr_err *err)
     for (uint64_t i = 0; i < count; i++) {
         c->state[i] = SQL_STORE_SAME;
     }
-    enum dr_code rc =
-        must_lock ? sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err) : DR_OK;
+    if (must_lock) {
+        DR_TRY(sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err));
+    }
     for (uint64_t i = 0; i < count; i++) {
         c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_SAME;
     }
-    return rc == DR_OK ? delete_same(c, c->sorted, count, err) : rc;
+    return delete_same(c, c->sorted, count, err);
 }
 
 enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,
                                             const struct dr_batch *batch, struct dr_err *err)
 {
-    struct sql_store_change c;
+    DR_AUTO(change) struct sql_store_change c = {0};
     struct dr_tally unused;
-    enum dr_code rc = sql_store_change_init(&c, s, r, batch, &unused, err);
-    if (rc == DR_OK) {
-        rc = refuse_code(&c, err);
-    }
-    if (rc == DR_OK) {
-        rc = c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
-    }
-    sql_store_change_fini(&c);
-    return rc;
+    DR_TRY(sql_store_change_init(&c, s, r, batch, &unused, err));
+    DR_TRY(refuse_code(&c, err));
+    return c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
 }
 
 void sql_store_remember_table(struct sql_store *s, const char *name)
 {
     if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
         dr_free(s->last_table);
-        s->last_table = dr_strdup(name); /* on failure, vacuums are not watched */
+        s->last_table = dr_strdup(name);
     }
+}
+
+static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
+                                const struct dr_batch *batch, struct dr_tally *tally,
+                                struct dr_err *err)
+{
+    DR_AUTO(change) struct sql_store_change c = {0};
+    DR_TRY(explain_failure(&c, sql_store_change_init(&c, s, r, batch, tally, err), err));
+    DR_TRY(refuse_code(&c, err));
+    if (c.has_values) {
+        DR_TRY(sql_store_select_restorable(s, &c.walk, err));
+    }
+    sql_store_remember_table(s, r->collection);
+    return r->may_commit != NULL     ? erase_whole(&c, err)
+           : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
+                                     : erase_keys(&c, err);
 }
 
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err)
 {
-    struct sql_store_change c;
-    enum dr_code rc = sql_store_change_init(&c, impl, r, batch, tally, err);
-    if (rc != DR_OK) {
-        rc = c.arena == NULL ? rc : explain_failure(&c, rc, err);
-    }
-    if (rc == DR_OK) {
-        rc = refuse_code(&c, err);
-    }
-    if (rc == DR_OK && c.has_values) {
-        rc = sql_store_select_restorable(impl, &c.walk, err);
-    }
-    if (rc == DR_OK) {
-        sql_store_remember_table(impl, r->collection);
-        rc = r->may_commit != NULL     ? erase_whole(&c, err)
-             : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
-                                       : erase_keys(&c, err);
-    }
+    const enum dr_code rc = erase_batch(impl, r, batch, tally, err);
     if (rc != DR_OK) {
         *tally = (struct dr_tally){0};
         sql_store_table_forget(impl, r->collection);
     }
-    sql_store_change_fini(&c);
     return rc;
 }

@@ -11,7 +11,7 @@
 
 enum { SAMPLE_ROWS = 1000, SMALL_TABLE_ROWS = 50000 };
 
-static void make_query(struct sql_store_query *q, const struct sql_store_walk *w,
+static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
                        const struct dr_value *at, const char *head)
 {
     bool is_first = true;
@@ -52,18 +52,18 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     const struct dr_value *rows = &v[8 + extra];
     const struct dr_value *note = &v[count - 1];
     bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == NULL;
-    bool is_key = r->walk->index != NULL && sql_store_is(key, r->walk->index->shown.name);
+    bool is_key = r->walk->index != NULL && dr_sql_is(key, r->walk->index->shown.name);
     r->is_read = true;
-    r->out->uses_index = is_key && is_sorted && !sql_store_is(type, "ALL");
-    r->out->estimate = rows->type == DR_V_NULL ? -1 : sql_store_int(rows);
+    r->out->uses_index = is_key && is_sorted && !dr_sql_is(type, "ALL");
+    r->out->estimate = rows->type == DR_V_NULL ? -1 : dr_sql_int(rows);
     r->out->cost = r->out->estimate;
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
-        r->walk->index != NULL && sql_store_is(&v[4 + extra], r->walk->index->shown.name);
-    const char *how = sql_store_is(type, "ALL")     ? "full table scan"
-                      : sql_store_is(type, "index") ? "index scan in order"
-                      : sql_store_is(type, "range") ? "index range scan"
-                                                    : "index look-up";
+        r->walk->index != NULL && dr_sql_is(&v[4 + extra], r->walk->index->shown.name);
+    const char *how = dr_sql_is(type, "ALL")     ? "full table scan"
+                      : dr_sql_is(type, "index") ? "index scan in order"
+                      : dr_sql_is(type, "range") ? "index range scan"
+                                                 : "index look-up";
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%.*s%s", how, key->len > 0 ? " on " : "",
                    key->len > 0 ? (int)key->len : 0, key->len > 0 ? (const char *)key->data : "",
                    is_sorted ? "" : ", then a sort");
@@ -74,13 +74,10 @@ static enum dr_code explain_mariadb(struct sql_store *s, const struct sql_store_
                                     const struct dr_value *at, struct sql_store_explained *out,
                                     struct dr_err *err)
 {
-    struct sql_store_query q;
     struct reading r = {.walk = w, .out = out, .is_mysql = s->info->is_mysql};
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     make_query(&q, w, at, "EXPLAIN");
-    enum dr_code rc = sql_store_query_rows(s, &q, take_step, &r, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, take_step, &r);
 }
 
 /* ---- PostgreSQL: JSON ---- */
@@ -152,7 +149,7 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
         (r->walk->ref_count == 0 ||
          (f.condition != NULL && dr_sql_has_name(f.condition, r->walk->index->shown.field[0])));
     r->out->has_other_index = !is_key && f.index != NULL;
-    r->out->cost = sql_store_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
+    r->out->cost = dr_sql_int(&(struct dr_value){.type = DR_V_REAL, .r = f.cost});
     r->out->estimate = f.rows;
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
                    f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
@@ -165,13 +162,10 @@ static enum dr_code ask_postgres(struct sql_store *s, const struct sql_store_wal
                                  const struct dr_value *at, struct sql_store_explained *out,
                                  struct dr_err *err)
 {
-    struct sql_store_query q;
     struct reading r = {.walk = w, .out = out};
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     make_query(&q, w, at, "EXPLAIN (FORMAT JSON)");
-    enum dr_code rc = sql_store_query_rows(s, &q, take_plan, &r, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, take_plan, &r);
 }
 
 /* The plan when only one way is left: an index in order, or for a walk without order a bitmap,
@@ -180,18 +174,13 @@ static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_st
                                         const struct dr_value *at, struct sql_store_explained *out,
                                         struct dr_err *err)
 {
-    const struct dr_value other =
-        sql_store_text(w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
-    const struct dr_value third =
-        sql_store_text(w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
-    DR_TRY(dr_sqldb_begin(s->db, err));
-    enum dr_code rc = dr_sqldb_exec(s->db,
-                                    "SELECT set_config(name, 'off', true) FROM "
-                                    "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name",
-                                    (const struct dr_value[]){other, third}, 2, NULL, err);
-    if (rc == DR_OK) {
-        rc = ask_postgres(s, w, at, out, err);
-    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_TRY(dr_sql_begin(&x));
+    dr_sql_bind_text(&x, w->ref_count > 0 ? "enable_bitmapscan" : "enable_indexscan");
+    dr_sql_bind_text(&x, w->ref_count > 0 ? "enable_sort" : "enable_indexonlyscan");
+    dr_sql_exec(&x, "SELECT set_config(name, 'off', true) FROM "
+                    "unnest(ARRAY['enable_seqscan', 'jit', ?::text, ?::text]) name");
+    const enum dr_code rc = dr_sql_ok(&x) ? ask_postgres(s, w, at, out, err) : x.rc;
     dr_sqldb_rollback(s->db);
     return rc;
 }

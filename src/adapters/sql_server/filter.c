@@ -42,7 +42,7 @@ static bool is_of_class(const struct sql_store_column *c, const struct dr_value 
 }
 
 /* Text that no server can hold in a text column; jansson checks UTF-8 for us. */
-static bool is_text_possible(const struct sql_store_query *q, const struct dr_value *v)
+static bool is_text_possible(const struct dr_sql_script *q, const struct dr_value *v)
 {
     if (q->is_pg && v->len > 0 && memchr(v->data, 0, v->len) != NULL) {
         return false;
@@ -113,7 +113,7 @@ static void make_real(struct exact *x)
     x->op = is_low_side(x->op) ? (is_above ? DR_F_LT : DR_F_LE) : (is_above ? DR_F_GE : DR_F_GT);
 }
 
-static struct exact make_exact(const struct sql_store_query *q, const struct sql_store_column *c,
+static struct exact make_exact(const struct dr_sql_script *q, const struct sql_store_column *c,
                                enum dr_filter_op op, const struct dr_value *v)
 {
     struct exact x = {.op = op, .value = *v};
@@ -128,7 +128,7 @@ static struct exact make_exact(const struct sql_store_query *q, const struct sql
     return x;
 }
 
-static void add_number_value(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_number_value(struct dr_sql_script *q, const struct sql_store_column *c,
                              const struct dr_value *v)
 {
     const char *text = "?";
@@ -138,10 +138,10 @@ static void add_number_value(struct sql_store_query *q, const struct sql_store_c
                                              : "?::numeric";
     }
     dr_str_add(&q->text, text);
-    sql_store_bind(q, v);
+    dr_sql_bind(q, v);
 }
 
-static void add_column(struct sql_store_query *q, const struct sql_store_column *c)
+static void add_column(struct dr_sql_script *q, const struct sql_store_column *c)
 {
     dr_str_addf(&q->text, c->is_bool ? "%s::int" : "%s", c->quoted);
 }
@@ -149,7 +149,7 @@ static void add_column(struct sql_store_query *q, const struct sql_store_column 
 /* ---- one side of a comparison ---- */
 
 /* The column as bytes. */
-static void add_bytes(struct sql_store_query *q, const struct sql_store_column *c)
+static void add_bytes(struct dr_sql_script *q, const struct sql_store_column *c)
 {
     if (c->class == SQL_STORE_BLOB) {
         dr_str_addf(&q->text,
@@ -162,16 +162,16 @@ static void add_bytes(struct sql_store_query *q, const struct sql_store_column *
     }
 }
 
-static void add_bytes_value(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_bytes_value(struct dr_sql_script *q, const struct sql_store_column *c,
                             const struct dr_value *v)
 {
     const char *text = q->is_pg ? (c->class == SQL_STORE_BLOB ? "?::bytea" : "?::text")
                                 : (c->class == SQL_STORE_BLOB ? "?" : "CAST(? AS BINARY)");
     dr_str_add(&q->text, text);
-    sql_store_bind(q, v);
+    dr_sql_bind(q, v);
 }
 
-static void add_time_value(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_time_value(struct dr_sql_script *q, const struct sql_store_column *c,
                            const struct dr_value *v)
 {
     if (q->is_pg) {
@@ -180,7 +180,7 @@ static void add_time_value(struct sql_store_query *q, const struct sql_store_col
         bool is_time = dr_starts_with(c->type, "time") && !dr_starts_with(c->type, "timestamp");
         dr_str_add(&q->text, is_time ? "CAST(? AS TIME(6))" : "CAST(? AS DATETIME(6))");
     }
-    sql_store_bind(q, v);
+    dr_sql_bind(q, v);
 }
 
 static const char *sign_of(enum dr_filter_op op)
@@ -209,7 +209,7 @@ static const char *sign_of(enum dr_filter_op op)
 
 /* ---- terms ---- */
 
-static void add_outcome(struct sql_store_query *q, const struct sql_store_column *c, bool is_true)
+static void add_outcome(struct dr_sql_script *q, const struct sql_store_column *c, bool is_true)
 {
     if (is_true) {
         dr_str_addf(&q->text, "%s IS NOT NULL", c->quoted);
@@ -218,7 +218,7 @@ static void add_outcome(struct sql_store_query *q, const struct sql_store_column
     }
 }
 
-static void add_number_term(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_number_term(struct dr_sql_script *q, const struct sql_store_column *c,
                             enum dr_filter_op op, const struct dr_value *v)
 {
     struct exact x = make_exact(q, c, op, v);
@@ -231,7 +231,7 @@ static void add_number_term(struct sql_store_query *q, const struct sql_store_co
     add_number_value(q, c, &x.value);
 }
 
-static void add_compare(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                         enum dr_filter_op op, const struct dr_value *v)
 {
     bool is_comparable = is_of_class(c, v) && (v->type != DR_V_TEXT || is_text_possible(q, v));
@@ -250,7 +250,7 @@ static void add_compare(struct sql_store_query *q, const struct sql_store_column
     }
     if (op == DR_F_EQ && c->class == SQL_STORE_TEXT) {
         dr_str_addf(&q->text, q->is_pg ? "%s = ?::text AND " : "%s = ? AND ", c->quoted);
-        sql_store_bind(q, v);
+        dr_sql_bind(q, v);
     }
     add_bytes(q, c);
     dr_str_add(&q->text, sign_of(op));
@@ -258,7 +258,7 @@ static void add_compare(struct sql_store_query *q, const struct sql_store_column
 }
 
 /* Adds an IN list, compared in bytes or in the column's collation. False if it would be empty. */
-static bool add_list(struct sql_store_query *q, const struct sql_store_column *c,
+static bool add_list(struct dr_sql_script *q, const struct sql_store_column *c,
                      const struct dr_term *t, bool is_bytes)
 {
     uint32_t count = 0;
@@ -290,14 +290,14 @@ static bool add_list(struct sql_store_query *q, const struct sql_store_column *c
             add_bytes_value(q, c, v);
         } else {
             dr_str_add(&q->text, q->is_pg ? "?::text" : "?");
-            sql_store_bind(q, v);
+            dr_sql_bind(q, v);
         }
     }
     dr_str_add(&q->text, count > 0 ? ")" : nothing);
     return count > 0;
 }
 
-static void add_in(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_in(struct dr_sql_script *q, const struct sql_store_column *c,
                    const struct dr_term *t)
 {
     bool is_plain = is_number_class(c->class) || c->class == SQL_STORE_TIME;
@@ -310,7 +310,7 @@ static void add_in(struct sql_store_query *q, const struct sql_store_column *c,
     (void)add_list(q, c, t, true);
 }
 
-void sql_store_add_filter(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_filter(struct dr_sql_script *q, const struct sql_store_table *t,
                           const struct dr_filter *f)
 {
     for (uint32_t i = 0; i < f->term_count; i++) {

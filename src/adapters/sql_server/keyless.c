@@ -52,12 +52,12 @@ static enum dr_code decode_row(const struct sql_store_change *c, const struct dr
                          c->table->shown);
 }
 
-static void add_same_value(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_same_value(struct dr_sql_script *q, const struct sql_store_column *c,
                            const struct dr_value *v)
 {
     if (v->type != DR_V_NULL && !sql_store_is_archived_plainly(c)) {
         dr_str_addf(&q->text, "%s = ?", c->read);
-        sql_store_bind(q, v);
+        dr_sql_bind(q, v);
         return;
     }
     bool is_plain = c->class == SQL_STORE_INT || (!q->is_pg && c->class == SQL_STORE_DECIMAL) ||
@@ -76,7 +76,7 @@ static void add_same_value(struct sql_store_query *q, const struct sql_store_col
         dr_str_addf(&q->text, "CAST(CONVERT(%s USING utf8mb4) AS BINARY) = CAST(? AS BINARY)",
                     c->quoted);
     }
-    sql_store_bind(q, v);
+    dr_sql_bind(q, v);
 }
 
 /* Whether an index could find the column's value, if it were compared in the usual way. */
@@ -94,7 +94,7 @@ static bool is_searchable(const struct sql_store_table *t, uint32_t column)
     return false;
 }
 
-static void add_same_row(struct sql_store_query *q, const struct sql_store_table *t,
+static void add_same_row(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct dr_value *row, bool *is_first)
 {
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -116,10 +116,9 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
                                const struct dr_item *place, uint64_t *affected_out,
                                struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
     const char *from = c->table->from;
-    sql_store_query_init(&q, c->store);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     dr_str_addf(&q.text, "DELETE FROM %s", from);
     if (c->store->is_pg) {
         dr_str_addf(&q.text, " WHERE (tableoid, ctid) = (SELECT tableoid, ctid FROM %s", from);
@@ -127,8 +126,8 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     if (place != NULL) {
         sql_store_add_and(&q, &is_first);
         dr_str_add(&q.text, "ctid = ?::tid");
-        sql_store_bind(&q, &(struct dr_value){
-                               .type = DR_V_TEXT, .data = place->value, .len = place->value_len});
+        dr_sql_bind(&q, &(struct dr_value){
+                            .type = DR_V_TEXT, .data = place->value, .len = place->value_len});
     }
     add_same_row(&q, c->table, row, &is_first);
     /* The row is compared as text in UTC. It equals a selected row in every column, so an
@@ -136,13 +135,12 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     if (c->walk.spec.zone == NULL) {
         sql_store_add_selection(&q, &c->walk, &is_first);
     }
-    dr_str_add(&q.text, c->store->is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1");
-    enum dr_code rc = sql_store_query_exec(c->store, &q, affected_out, err);
-    sql_store_query_fini(&q);
-    return rc == DR_OK && *affected_out > 1
+    DR_TRY(dr_sql_exec(&q, q.is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1"));
+    *affected_out = q.count;
+    return q.count > 1
                ? dr_fail(err, DR_INTERNAL, "%s: %" PRIu64 " rows were deleted instead of one",
-                         c->table->shown, *affected_out)
-               : rc;
+                         c->table->shown, q.count)
+               : DR_OK;
 }
 
 /* The row that was read ahead for this item, or NULL if the batch has another origin. */
@@ -167,14 +165,12 @@ static struct dr_value *make_row(const struct sql_store_change *c)
 static enum dr_code count_identical(struct sql_store_change *c, const struct dr_value *stored,
                                     int64_t *out, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
-    sql_store_query_init(&q, c->store);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", c->table->from);
     add_same_row(&q, c->table, stored, &is_first);
-    enum dr_code rc = sql_store_query_number(c->store, &q, out, err);
-    sql_store_query_fini(&q);
-    return rc;
+    *out = dr_sql_send_number(&q);
+    return q.rc;
 }
 
 enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err *err)
@@ -183,41 +179,39 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
         return sql_store_mask_keyless(c, err);
     }
     struct dr_value *row = make_row(c);
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         const struct dr_item *place = c->store->is_pg ? find_ahead(c, i) : NULL;
         uint64_t affected = 0;
-        rc = decode_row(c, &c->batch->item[i], row, err);
-        if (rc == DR_OK && place != NULL) {
-            rc = delete_one(c, row, place, &affected, err);
+        DR_TRY(decode_row(c, &c->batch->item[i], row, err));
+        if (place != NULL) {
+            DR_TRY(delete_one(c, row, place, &affected, err));
         }
-        if (rc == DR_OK && affected == 0) {
-            rc = delete_one(c, row, NULL, &affected, err);
+        if (affected == 0) {
+            DR_TRY(delete_one(c, row, NULL, &affected, err));
         }
         int64_t left = 0; /* a policy may let this login read a row, and not delete it */
-        if (rc == DR_OK && affected == 0 && c->table->described->has_row_security) {
-            rc = count_identical(c, row, &left, err);
+        if (affected == 0 && c->table->described->has_row_security) {
+            DR_TRY(count_identical(c, row, &left, err));
         }
         c->tally->erased += affected;
         c->tally->changed += left > 0;
         c->tally->absent += affected == 0 && left == 0;
         c->batch->item[i].has_stayed = affected == 0;
     }
-    return rc;
+    return DR_OK;
+}
+
+static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *err)
+{
+    DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
+    DR_TRY(sql_store_keyless_delete(c, err));
+    return sql_store_check_epoch(c, err);
 }
 
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    enum dr_code rc = dr_fault_pass("store.sql.erase.begun", err);
-    if (rc == DR_OK) {
-        rc = sql_store_keyless_delete(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_store_check_epoch(c, err);
-    }
-    rc = sql_store_end_change(c, rc, "store.sql.erase.committed", err);
-    DR_TRY(rc);
+    DR_TRY(sql_store_end_change(c, delete_checked(c, err), err));
     if (c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }
@@ -233,7 +227,7 @@ struct reading {
     struct dr_str text;
 };
 
-static void add_select(struct sql_store_query *q, const struct sql_store_walk *w)
+static void add_select(struct dr_sql_script *q, const struct sql_store_walk *w)
 {
     bool is_first = true;
     dr_str_add(&q->text, "SELECT ");
@@ -273,12 +267,16 @@ static enum dr_code count_twin(void *arg, const struct dr_value *value, uint32_t
 
 /* Puts the size of each group of twins at its first row, and counts down from there. If not all
  * selected rows were read, they are read again for that. */
-static enum dr_code count_twins(struct sql_store *s, struct reading *r,
-                                const struct sql_store_query *all, struct dr_err *err)
+static enum dr_code count_twins(struct dr_sql_script *q, struct reading *r)
 {
     struct sql_store_ahead *a = r->ahead;
     const struct sql_store_change *c = &r->change;
-    enum dr_code rc = a->rows->is_end ? DR_OK : sql_store_query_rows(s, all, count_twin, r, err);
+    a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
+    sql_store_change_sort(&r->change, a->rows);
+    if (!a->rows->is_end) {
+        add_select(q, r->walk);
+        DR_TRY(dr_sql_send(q, count_twin, r));
+    }
     for (uint64_t i = 0, first = 0; a->rows->is_end && i < a->rows->count; i++) {
         first = c->is_double[c->sorted[i]] ? first : c->sorted[i];
         a->later[first]++;
@@ -288,7 +286,7 @@ static enum dr_code count_twins(struct sql_store *s, struct reading *r,
         a->later[at] = a->later[c->is_double[at] ? c->sorted[i - 1] : at] - 1;
         a->has_twins = a->has_twins || a->later[at] > 0;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk *w,
@@ -297,73 +295,61 @@ static enum dr_code read_ahead(struct sql_store *s, const struct sql_store_walk 
     /* A rehearsal needs no twins, and counting them reads all selected rows. */
     const bool is_brief = budget->is_check || budget->is_sample;
     const uint64_t rows_max = is_brief ? budget->items_max : AHEAD_ROWS_MAX;
-    struct sql_store_query q;
     sql_store_forget_lists(s);
     struct sql_store_ahead *a = s->ahead = dr_calloc(1, sizeof *a);
     struct reading r = {.walk = w, .ahead = a};
     DR_TRY(dr_batch_create(&a->rows, err));
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     add_select(&q, w);
-    dr_str_addf(&q.text, " LIMIT %" PRIu64, rows_max);
-    enum dr_code rc = sql_store_query_rows(s, &q, take_ahead, &r, err);
+    dr_sql_each(&q, take_ahead, &r, " LIMIT %" PRIu64, rows_max);
     a->epoch = w->table->epoch;
-    a->rows->is_end = rc == DR_OK && a->rows->count < rows_max;
-    if (rc == DR_STOPPED && a->rows->bytes >= AHEAD_BYTES_MAX) {
-        dr_err_clear(err);
-        rc = DR_OK;
+    a->rows->is_end = dr_sql_ok(&q) && a->rows->count < rows_max;
+    if (a->rows->bytes >= AHEAD_BYTES_MAX) {
+        dr_sql_forgive(&q, DR_STOPPED);
     }
-    if (rc == DR_OK && budget->with_values && !is_brief) {
-        a->later = dr_calloc(a->rows->count + 1, sizeof *a->later);
-        sql_store_change_sort(&r.change, a->rows);
-    }
-    if (rc == DR_OK && a->later != NULL) {
-        sql_store_query_clear(&q);
-        add_select(&q, w);
-        rc = count_twins(s, &r, &q, err);
+    if (dr_sql_ok(&q) && budget->with_values && !is_brief) {
+        count_twins(&q, &r);
     }
     sql_store_change_fini(&r.change);
     dr_str_fini(&r.text);
-    sql_store_query_fini(&q);
-    return rc;
+    return q.rc;
 }
 
 /* The twins outside the batch are those after the last one in it. */
 static enum dr_code note_twins(const struct sql_store_ahead *a, const struct sql_store_table *t,
                                struct dr_batch *batch, struct dr_err *err)
 {
-    struct sql_store_change c = {.table = (struct sql_store_table *)t};
+    DR_AUTO(change) struct sql_store_change c = {.table = (struct sql_store_table *)t};
     sql_store_change_sort(&c, batch);
-    enum dr_code rc = DR_OK;
     struct dr_value *row = make_row(&c);
     int64_t outside = 0;
-    for (uint64_t i = batch->count; rc == DR_OK && i-- > 0;) {
+    for (uint64_t i = batch->count; i-- > 0;) {
         if (i + 1 == batch->count || !c.is_double[c.sorted[i + 1]]) {
             outside = a->later[a->from + c.sorted[i]];
         }
         if (outside > 0) {
-            rc = dr_sql_batch_note_twins(batch, c.sorted[i], outside, row, t->archived_count, err);
+            DR_TRY(
+                dr_sql_batch_note_twins(batch, c.sorted[i], outside, row, t->archived_count, err));
         }
     }
-    sql_store_change_fini(&c);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code hand_out(struct sql_store_ahead *a, const struct dr_budget *budget,
                              struct dr_batch *batch, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     a->is_erased = false;
     a->from = a->upto;
-    for (; rc == DR_OK && a->upto < a->rows->count && batch->count < budget->items_max; a->upto++) {
+    for (; a->upto < a->rows->count && batch->count < budget->items_max; a->upto++) {
         const struct dr_item *row = &a->rows->item[a->upto];
         const size_t value_len = budget->with_values ? row->key_len : 0;
         if (batch->count > 0 && batch->bytes + row->key_len + value_len > budget->bytes_max) {
             break;
         }
-        rc = dr_batch_add(batch, row->key, row->key_len, budget->with_values ? row->key : NULL,
-                          value_len, err);
+        DR_TRY(dr_batch_add(batch, row->key, row->key_len, budget->with_values ? row->key : NULL,
+                            value_len, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The cursor holds the number of rows returned, and of those selected at the start, so that the
@@ -372,7 +358,6 @@ static enum dr_code read_cursor(struct sql_store *s, const struct sql_store_walk
                                 const struct dr_cursor *from, struct dr_value *at,
                                 struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
     uint32_t count = 0;
     if (from != NULL && from->len > 0) {
@@ -384,13 +369,41 @@ static enum dr_code read_cursor(struct sql_store *s, const struct sql_store_walk
                                  "%s: the cursor is damaged or belongs to another walk",
                                  w->table->shown);
     }
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     dr_str_add(&q.text, "SELECT count(*)");
     sql_store_add_from(&q, w);
     sql_store_add_selection(&q, w, &is_first);
-    enum dr_code rc = sql_store_query_number(s, &q, &at[1].i, err);
-    sql_store_query_fini(&q);
-    return rc;
+    at[1].i = dr_sql_send_number(&q);
+    return q.rc;
+}
+
+static enum dr_code scan(struct sql_store *s, const struct dr_range *r,
+                         const struct sql_store_walk *w, const struct dr_budget *budget,
+                         const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
+{
+    struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
+    DR_AUTO(str) struct dr_str text = {0};
+    const struct sql_store_ahead *old = s->ahead;
+    DR_TRY(read_cursor(s, w, from, at, err));
+    bool is_fresh = old != NULL && old->mark != 0 && old->mark == dr_key_list_mark(r, from) &&
+                    old->epoch == w->table->epoch && old->upto < old->rows->count &&
+                    (!budget->with_values || old->later != NULL) &&
+                    (old->is_erased || !old->has_twins);
+    if (!is_fresh) {
+        DR_TRY(read_ahead(s, w, budget, err));
+    }
+    DR_TRY(hand_out(s->ahead, budget, batch, err));
+    if (s->ahead->has_twins && budget->with_values) {
+        DR_TRY(note_twins(s->ahead, w->table, batch, err));
+    }
+    at[0].i += (int64_t)batch->count;
+    dr_values_encode(at, 2, &text);
+    const struct dr_batch *rows = s->ahead->rows;
+    batch->is_end = (rows->is_end && s->ahead->upto == rows->count) || at[0].i >= at[1].i;
+    batch->after.len = (uint32_t)text.len;
+    memcpy(batch->after.data, text.data, text.len);
+    s->ahead->mark = dr_key_list_mark(r, &batch->after);
+    return DR_OK;
 }
 
 enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *r,
@@ -398,32 +411,7 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
                                     const struct dr_cursor *from, struct dr_batch *batch,
                                     struct dr_err *err)
 {
-    struct dr_value at[2] = {{.type = DR_V_INT}, {.type = DR_V_INT}};
-    DR_AUTO(str) struct dr_str text = {0};
-    const struct sql_store_ahead *old = s->ahead;
-    enum dr_code rc = read_cursor(s, w, from, at, err);
-    bool is_fresh = old != NULL && old->mark != 0 && old->mark == dr_key_list_mark(r, from) &&
-                    old->epoch == w->table->epoch && old->upto < old->rows->count &&
-                    (!budget->with_values || old->later != NULL) &&
-                    (old->is_erased || !old->has_twins);
-    if (rc == DR_OK && !is_fresh) {
-        rc = read_ahead(s, w, budget, err);
-    }
-    if (rc == DR_OK) {
-        rc = hand_out(s->ahead, budget, batch, err);
-    }
-    if (rc == DR_OK && s->ahead->has_twins && budget->with_values) {
-        rc = note_twins(s->ahead, w->table, batch, err);
-    }
-    at[0].i += (int64_t)batch->count;
-    dr_values_encode(at, 2, &text);
-    if (rc == DR_OK) {
-        const struct dr_batch *rows = s->ahead->rows;
-        batch->is_end = (rows->is_end && s->ahead->upto == rows->count) || at[0].i >= at[1].i;
-        batch->after.len = (uint32_t)text.len;
-        memcpy(batch->after.data, text.data, text.len);
-        s->ahead->mark = dr_key_list_mark(r, &batch->after);
-    }
+    const enum dr_code rc = scan(s, r, w, budget, from, batch, err);
     if (rc != DR_OK || batch->count == 0) {
         sql_store_forget_lists(s);
     }
@@ -434,19 +422,16 @@ enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *
 {
     struct dr_value *row = make_row(c);
     int64_t left = 0;
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         uint64_t at = c->sorted[i];
         if (!c->is_double[at]) {
-            rc = decode_row(c, &c->batch->item[at], row, err);
-        }
-        if (rc == DR_OK && !c->is_double[at]) {
-            rc = count_identical(c, row, &left, err);
+            DR_TRY(decode_row(c, &c->batch->item[at], row, err));
+            DR_TRY(count_identical(c, row, &left, err));
         }
         c->batch->item[at].has_stayed = left > 0;
         c->tally->same += left > 0;
         c->tally->absent += left <= 0;
         left--;
     }
-    return rc;
+    return DR_OK;
 }

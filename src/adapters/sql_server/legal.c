@@ -25,10 +25,7 @@ static void use(void *impl, struct dr_legal_holds *holds)
     s->holds = holds;
     dr_sqldb_set_watch(s->db, NULL, NULL);
     sql_store_forget_lists(s);
-    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
-        sql_store_table_destroy(s->table[i]);
-        s->table[i] = NULL;
-    }
+    sql_store_forget_tables(s);
 }
 
 static enum dr_code find(void *impl, const char *database, const char *table, const char **name_out,
@@ -57,22 +54,18 @@ enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_w
 enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,
                                   uint64_t *out, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
-    int64_t rows = 0;
     *out = 0;
     if (w->table->legal.held == NULL) {
         return DR_OK;
     }
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", w->table->from);
     s->holds->is_inverted = true;
     sql_store_add_selection(&q, w, &is_first);
     s->holds->is_inverted = false;
-    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
-    sql_store_query_fini(&q);
-    *out = (uint64_t)rows;
-    return rc;
+    *out = (uint64_t)dr_sql_send_number(&q);
+    return q.rc;
 }
 
 bool sql_store_has_subquery(const struct sql_store_walk *w)

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
-#include "base/array.h"
 
 static const char list_name[] = "large_objects";
 
@@ -18,12 +17,6 @@ static json_t *columns_of(const json_t *schema)
 
 /* ---- archiving ---- */
 
-static enum dr_code take_existing(void *arg, const struct dr_value *v, uint32_t count,
-                                  struct dr_err *err)
-{
-    return dr_json_add(arg, json_integer(sql_store_int(&v[0])), err);
-}
-
 static enum dr_code note_column(struct sql_store *s, const struct sql_store_table *t,
                                 const struct dr_batch *batch, uint32_t at, json_t *column,
                                 struct dr_err *err)
@@ -32,20 +25,22 @@ static enum dr_code note_column(struct sql_store *s, const struct sql_store_tabl
     DR_AUTO(free) struct dr_value *row = dr_calloc(t->archived_count + 1, sizeof *row);
     DR_AUTO(json) json_t *existing = json_array();
     dr_str_add(&oids, "{0");
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    for (uint64_t i = 0; i < batch->count; i++) {
         uint32_t count = 0;
-        rc = dr_values_decode(batch->item[i].value, batch->item[i].value_len, row,
-                              t->archived_count + 1, &count, err);
-        dr_str_addf(&oids, ",%" PRId64, sql_store_int(&row[at]));
+        DR_TRY(dr_values_decode(batch->item[i].value, batch->item[i].value_len, row,
+                                t->archived_count + 1, &count, err));
+        dr_str_addf(&oids, ",%" PRId64, dr_sql_int(&row[at]));
     }
     dr_str_addc(&oids, '}');
-    const struct dr_value param = sql_store_text(dr_str_text(&oids));
-    DR_TRY(rc);
-    DR_TRY(dr_sqldb_query(s->db,
-                          "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
-                          " WHERE oid = ANY (?::oid[]) ORDER BY 1",
-                          &param, 1, take_existing, existing, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    dr_sql_bind_text(&x, oids.data);
+    const struct dr_sql_rows found =
+        dr_sql_query(&x, "SELECT oid::int8 FROM pg_catalog.pg_largeobject_metadata"
+                         " WHERE oid = ANY (?::oid[]) ORDER BY 1");
+    DR_TRY(x.rc);
+    for (size_t i = 0; i < found.count; i++) {
+        DR_TRY(dr_json_add(existing, json_integer(found.at[i][0].number), err));
+    }
     if (json_array_size(existing) > 0) {
         DR_TRY(dr_json_set(column, list_name, json_incref(existing), err));
     }
@@ -57,17 +52,17 @@ static enum dr_code note_objects(struct sql_store *s, const struct sql_store_tab
 {
     DR_AUTO(json) json_t *schema = NULL;
     size_t bytes = strlen(t->schema_text);
-    enum dr_code rc = dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err);
-    for (uint32_t i = 0; rc == DR_OK && i < t->column_count; i++) {
+    DR_TRY(dr_json_parse_upto("schema", t->schema_text, bytes, bytes, &schema, err));
+    for (uint32_t i = 0; i < t->column_count; i++) {
         const struct sql_store_column *c = &t->column[i];
         if (c->is_oid && c->read != NULL) {
-            rc = note_column(s, t, batch, c->archived_at,
-                             json_array_get(columns_of(schema), c->archived_at), err);
+            DR_TRY(note_column(s, t, batch, c->archived_at,
+                               json_array_get(columns_of(schema), c->archived_at), err));
         }
     }
-    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(schema) : NULL;
+    DR_AUTO(free) char *text = dr_json_text_in_order(schema);
     batch->schema = text == NULL ? NULL : dr_arena_strdup(batch->arena, text);
-    return rc == DR_OK && batch->schema == NULL ? dr_fail_text(err) : rc;
+    return batch->schema == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_table *t,
@@ -84,55 +79,39 @@ enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_ta
 
 /* ---- restoring ---- */
 
-struct lost {
-    struct dr_arena *arena;
-    int64_t *oid; /* ascending */
-    size_t count, room;
-};
-
-static enum dr_code take_lost(void *arg, const struct dr_value *v, uint32_t count,
-                              struct dr_err *err)
+static int compare_oids(const void *oid, const void *row)
 {
-    struct lost *lost = arg;
-    DR_ARRAY_GROW_IN(lost->arena, lost->oid, lost->count, lost->room);
-    lost->oid[lost->count++] = sql_store_int(&v[0]);
-    return DR_OK;
-}
-
-static int compare_oids(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a;
-    int64_t y = *(const int64_t *)b;
+    int64_t x = *(const int64_t *)oid;
+    int64_t y = (*(const struct dr_sql_cell *const *)row)->number;
     return (x > y) - (x < y);
 }
 
 static enum dr_code reject_by_column(struct sql_store *s, struct dr_sql_batch *b, uint32_t at,
                                      const json_t *list, struct dr_err *err)
 {
-    struct lost lost = {.arena = b->arena};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     const char *reason =
         dr_arena_printf(b->arena,
                         "the large object that column %s points to has been removed; restore the "
                         "object from a backup, then roll back again",
                         b->shape.column[at].name);
-    char *text = dr_json_text(list);
+    DR_AUTO(free) char *text = dr_json_text(list);
     if (text == NULL) {
         return dr_fail_text(err);
     }
-    const struct dr_value param = sql_store_text(text);
-    enum dr_code rc = dr_sqldb_query(
-        s->db,
+    dr_sql_bind_text(&x, text);
+    const struct dr_sql_rows lost = dr_sql_query(
+        &x,
         "SELECT wanted::int8 FROM unnest(translate(?::text, '[]', '{}')::oid[]) wanted WHERE NOT "
-        "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = wanted) ORDER BY 1",
-        &param, 1, take_lost, &lost, err);
-    dr_free(text);
-    for (uint64_t i = 0; rc == DR_OK && lost.count > 0 && i < b->batch->count; i++) {
-        int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? sql_store_int(&b->row[i].value[at]) : 0;
-        if (bsearch(&oid, lost.oid, lost.count, sizeof oid, compare_oids) != NULL) {
+        "EXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata WHERE oid = wanted) ORDER BY 1");
+    for (uint64_t i = 0; lost.count > 0 && i < b->batch->count; i++) {
+        int64_t oid = b->row[i].outcome == DR_ROW_PENDING ? dr_sql_int(&b->row[i].value[at]) : 0;
+        if (bsearch(&oid, lost.at, lost.count, sizeof(struct dr_sql_cell *), compare_oids) !=
+            NULL) {
             dr_sql_batch_reject(b, i, DR_REJECT_REFUSED, reason);
         }
     }
-    return rc;
+    return x.rc;
 }
 
 enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,

@@ -71,11 +71,11 @@ const char **partition_split(struct dr_partition *p, const char *at)
     for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, has_escapes)) {
         count++;
     }
-    const char **item = dr_arena_alloc(p->arena, (count + 1) * sizeof *item);
+    const char **item = dr_arena_alloc(p->x.arena, (count + 1) * sizeof *item);
     for (size_t i = 0; i < count; i++) {
         const char *from = at + 1 + strspn(at + 1, " \n");
         at = skip_item(from, has_escapes);
-        item[i] = partition_text(p, "%.*s", (int)(at - from), from);
+        item[i] = dr_sql_format(&p->x, "%.*s", (int)(at - from), from);
     }
     item[count] = NULL;
     return item;
@@ -138,8 +138,8 @@ static const char *to_value(struct dr_partition *p, const struct key *k, const c
                        : c->logical == DR_LOGICAL_TIME ? "TIME(6)"
                        : is_time(c)                    ? "DATETIME(6)"
                                                        : NULL;
-    const char *value = partition_take(p, &text);
-    return type == NULL ? value : partition_text(p, "CAST(%s AS %s)", value, type);
+    const char *value = dr_sql_keep(&p->x, &text);
+    return type == NULL ? value : dr_sql_format(&p->x, "CAST(%s AS %s)", value, type);
 }
 
 /* The value just below, or NULL if the type has no such thing. */
@@ -152,11 +152,11 @@ static const char *value_below(struct dr_partition *p, const struct dr_sql_colum
                        : has_fraction                ? "MICROSECOND"
                                                      : "SECOND";
     if (c->logical == DR_LOGICAL_INTEGER || (is_pg && c->logical == DR_LOGICAL_DATE)) {
-        return partition_text(p, "%s - 1", value);
+        return dr_sql_format(&p->x, "%s - 1", value);
     }
     return !is_time(c) ? NULL
-           : is_pg     ? partition_text(p, "%s - INTERVAL '1 %s'", value, unit)
-                       : partition_text(p, "%s - INTERVAL 1 %s", value, unit);
+           : is_pg     ? dr_sql_format(&p->x, "%s - INTERVAL '1 %s'", value, unit)
+                       : dr_sql_format(&p->x, "%s - INTERVAL 1 %s", value, unit);
 }
 
 /* False for a bound that says nothing about the column, such as DEFAULT or a hash. */
@@ -191,15 +191,12 @@ static bool read_span(struct dr_partition *p, const struct key *k, const struct 
 /* ---- proving ---- */
 
 /* False if the server cannot evaluate it. */
-static bool ask_is_zero(struct dr_partition *p, struct sql_store_query *q)
+static bool ask_is_zero(struct dr_partition *p)
 {
-    int64_t number = 1;
-    q->zone = p->spec.zone;
-    if (p->rc == DR_OK) {
-        p->rc = sql_store_query_number(p->store, q, &number, p->err);
-    }
-    sql_store_query_fini(q);
-    return !partition_forgive(p, NULL) && p->rc == DR_OK && number == 0;
+    p->x.zone = p->spec.zone;
+    const int64_t number = dr_sql_send_number(&p->x);
+    p->x.zone = NULL;
+    return !partition_forgive(p, NULL) && dr_sql_ok(&p->x) && number == 0;
 }
 
 /* The values get the column's type and collation from the first, empty branch of the union. */
@@ -208,25 +205,22 @@ static enum dr_code holds(void *arg, const char *column, const char *const *valu
                           struct dr_err *err)
 {
     struct dr_partition *p = arg;
-    struct sql_store_query q;
-    sql_store_query_init(&q, p->store);
-    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT %s FROM %s WHERE FALSE",
-                partition_quote(p, column), p->table->quoted);
+    dr_str_addf(&p->x.text, "SELECT count(*) FROM (SELECT %s FROM %s WHERE FALSE",
+                dr_sql_name(&p->x, column), p->table->quoted);
     for (; *values != NULL; values++) {
-        dr_str_addf(&q.text, " UNION ALL SELECT %s", *values);
+        dr_str_addf(&p->x.text, " UNION ALL SELECT %s", *values);
     }
-    dr_str_addf(&q.text, ") AS %s WHERE CASE WHEN ", partition_quote(p, p->table->name));
-    dr_sql_add_where(&q.text, condition);
-    dr_str_add(&q.text, " THEN FALSE ELSE TRUE END");
-    *out = ask_is_zero(p, &q);
+    dr_str_addf(&p->x.text, ") AS %s WHERE CASE WHEN ", dr_sql_name(&p->x, p->table->name));
+    dr_sql_add_where(&p->x.text, condition);
+    dr_str_add(&p->x.text, " THEN FALSE ELSE TRUE END");
+    *out = ask_is_zero(p);
     if (*out && constant != NULL) {
-        sql_store_query_init(&q, p->store);
-        dr_str_add(&q.text, "SELECT ");
-        dr_sql_add_where(&q.text, constant);
-        dr_str_add(&q.text, " IS NULL");
-        *out = ask_is_zero(p, &q);
+        dr_str_add(&p->x.text, "SELECT ");
+        dr_sql_add_where(&p->x.text, constant);
+        dr_str_add(&p->x.text, " IS NULL");
+        *out = ask_is_zero(p);
     }
-    return p->rc;
+    return p->x.rc;
 }
 
 /* Why a partition stays although all that it can hold is selected, or NULL. */
@@ -240,8 +234,9 @@ static const char *find_use(struct dr_partition *p, const struct key *k,
     }
     if (is_time(k->column)) {
         const char *now = k->column->logical == DR_LOGICAL_DATE ? "CURRENT_DATE" : "now()";
-        p->rc = holds(p, span->column, span->is_list ? span->listed : high,
-                      partition_text(p, "%s < %s", k->column->quoted, now), NULL, &is_past, p->err);
+        p->x.rc = holds(p, span->column, span->is_list ? span->listed : high,
+                        dr_sql_format(&p->x, "%s < %s", k->column->quoted, now), NULL, &is_past,
+                        p->x.err);
     }
     return is_past ? NULL : "it takes the rows of the present or the future";
 }
@@ -274,8 +269,9 @@ static bool take(struct search *s, const struct partition_entry *e, bool must_re
     }
     if (obstacle == NULL) {
         rows = partition_count(p, &strangers);
-        obstacle = strangers > 0 ? partition_text(p, "%" PRIu64 " of its rows must stay", strangers)
-                                 : partition_find_read_obstacle(p, rows);
+        obstacle = strangers > 0
+                       ? dr_sql_format(&p->x, "%" PRIu64 " of its rows must stay", strangers)
+                       : partition_find_read_obstacle(p, rows);
     }
     if (obstacle != NULL) {
         keep(s, e->name, obstacle);
@@ -306,14 +302,14 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
                                  ? "the table has no partitions"
                                  : "drover cannot read the bounds of its partition key";
     }
-    for (size_t i = 0; p->rc == DR_OK && i < level.count; i++) {
+    for (size_t i = 0; dr_sql_ok(&p->x) && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
         struct dr_sql_span span = {.outer = outer};
         struct dr_sql_cover cover = {.holds = holds, .arg = p, .is_mariadb = !p->store->is_pg};
         const bool has_span = read_span(p, &k, e, &span);
         bool is_covered = false;
-        if (has_span && p->rc == DR_OK) {
-            p->rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->err);
+        if (has_span && dr_sql_ok(&p->x)) {
+            p->x.rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->x.err);
         }
         const char *use = is_covered ? find_use(p, &k, &span) : NULL;
         if (!is_covered && e->has_partitions && depth < LEVELS_MAX) {
@@ -329,12 +325,12 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
 /* The first table of detached rows that any operation has left, or NULL. */
 static const char *find_detached(struct dr_partition *p)
 {
-    const struct partition_rows rows = partition_ask(
+    const struct dr_sql_rows rows = partition_ask(
         p,
         "SELECT CONCAT(table_schema, '.', table_name) FROM information_schema.tables WHERE "
         "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 1",
         NULL, NULL);
-    return rows.count == 0 ? NULL : partition_cell(&rows, 0, 0);
+    return rows.count == 0 ? NULL : dr_sql_cell(&rows, 0, 0);
 }
 
 enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_store_walk *w,
@@ -348,13 +344,13 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
     partition_load_table(&search.p);
     if (w->table->legal.held != NULL || w->table->legal.reader != NULL) {
         out->why_none = "the table is under a legal hold";
-    } else if (search.p.rc == DR_OK) {
+    } else if (search.p.x.rc == DR_OK) {
         search_level(&search, NULL, NULL, 0);
     }
     const char *detached = find_detached(&search.p);
     out->detached = detached == NULL ? NULL : dr_arena_strdup(a, detached);
     const enum dr_code rc =
-        search.has_bad_text && search.p.rc == DR_OK ? dr_fail_text(err) : search.p.rc;
+        search.has_bad_text && search.p.x.rc == DR_OK ? dr_fail_text(err) : search.p.x.rc;
     partition_fini(&search.p);
     return rc;
 }

@@ -26,7 +26,7 @@ static const char *table_name(const struct dr_partition *p)
 
 static const char *partition_name(struct dr_partition *p)
 {
-    return partition_quote(p, dr_json_get_string(p->definition, "id"));
+    return dr_sql_name(&p->x, dr_json_get_string(p->definition, "id"));
 }
 
 static size_t count_pieces(const struct dr_partition *p)
@@ -38,36 +38,37 @@ static const char *piece_name(struct dr_partition *p, size_t i)
 {
     const char *name =
         json_string_value(json_array_get(json_object_get(p->definition, "pieces"), i));
-    return partition_quote(p, name == NULL ? "" : name);
+    return dr_sql_name(&p->x, name == NULL ? "" : name);
 }
 
 static const char *held_name(struct dr_partition *p, size_t i)
 {
-    return partition_text(p, "%s.%s_%zu", dr_json_get_string(p->definition, "schema"), p->hold, i);
+    return dr_sql_format(&p->x, "%s.%s_%zu", dr_json_get_string(p->definition, "schema"), p->hold,
+                         i);
 }
 
 /* A line break inside a comment or a default is shown as an escape. */
 static struct layout read_layout(struct dr_partition *p, const char *table)
 {
     static const char *none[] = {NULL};
-    const struct partition_rows shown =
-        partition_ask(p, partition_text(p, "SHOW CREATE TABLE %s", table), NULL, NULL);
-    const char *text = partition_cell(&shown, 0, 1);
+    const struct dr_sql_rows shown =
+        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), NULL, NULL);
+    const char *text = dr_sql_cell(&shown, 0, 1);
     const char *body = strstr(text, " (\n");
     const char *options = body == NULL ? NULL : strstr(body, "\n) ");
     const char *clause = options == NULL ? NULL : strchr(options + 1, '\n');
     const char *list = clause == NULL ? NULL : strstr(clause, "\n(PARTITION ");
     return list == NULL ? (struct layout){"", none}
-                        : (struct layout){partition_text(p, "%.*s", (int)(clause - body), body),
+                        : (struct layout){dr_sql_format(&p->x, "%.*s", (int)(clause - body), body),
                                           partition_split(p, list + 1)};
 }
 
 /* What follows the name in a partition's definition, or NULL if it has another name. */
 static const char *skip_name(struct dr_partition *p, const char *definition, const char *name)
 {
-    const char *const spelling[] = {partition_quote(p, name), name};
+    const char *const spelling[] = {dr_sql_name(&p->x, name), name};
     for (size_t i = 0; i < 2; i++) {
-        const char *head = partition_text(p, "PARTITION %s ", spelling[i]);
+        const char *head = dr_sql_format(&p->x, "PARTITION %s ", spelling[i]);
         if (dr_starts_with(definition, head)) {
             return definition + strlen(head);
         }
@@ -89,7 +90,7 @@ static const char *find_definition(struct dr_partition *p, const struct layout *
 static void list(struct dr_partition *p, const char *id, struct partition_level *out)
 {
     const struct layout l = read_layout(p, p->table->quoted);
-    const struct partition_rows rows =
+    const struct dr_sql_rows rows =
         partition_ask(p,
                       "SELECT PARTITION_NAME, PARTITION_EXPRESSION, PARTITION_METHOD FROM "
                       "information_schema.PARTITIONS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND "
@@ -97,13 +98,13 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
                       "IS NOT NULL AND IFNULL(SUBPARTITION_ORDINAL_POSITION, 1) = 1 ORDER BY "
                       "PARTITION_ORDINAL_POSITION",
                       p->table->schema, p->table->name);
-    const char **key = partition_split(p, partition_text(p, "(%s)", partition_cell(&rows, 0, 1)));
-    const bool is_range = dr_starts_with(partition_cell(&rows, 0, 2), "RANGE");
+    const char **key = partition_split(p, dr_sql_format(&p->x, "(%s)", dr_sql_cell(&rows, 0, 1)));
+    const bool is_range = dr_starts_with(dr_sql_cell(&rows, 0, 2), "RANGE");
     out->key = key[0] != NULL && (key[1] == NULL || is_range) ? key[0] : NULL;
-    out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
+    out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
     const char **definition = l.partitions;
     for (size_t i = 0; out->entry != NULL && i < rows.count; i++) {
-        const char *name = partition_cell(&rows, i, 0);
+        const char *name = dr_sql_cell(&rows, i, 0);
         const char *bound = *definition == NULL ? NULL : skip_name(p, *definition++, name);
         out->entry[out->count++] =
             (struct partition_entry){.name = name,
@@ -116,8 +117,8 @@ static void list(struct dr_partition *p, const char *id, struct partition_level 
 /* The server checks the privileges of a statement before it looks for the tables. */
 static bool may_run(struct dr_partition *p, const char *sql)
 {
-    partition_run(p, "%s", sql);
-    const bool is_denied = p->rc == DR_DENIED;
+    dr_sql_run(&p->x, "%s", sql);
+    const bool is_denied = p->x.rc == DR_DENIED;
     (void)partition_forgive(p, NULL);
     return !is_denied;
 }
@@ -125,7 +126,7 @@ static bool may_run(struct dr_partition *p, const char *sql)
 /* MySQL refuses to exchange such a partition. Only a login with PROCESS can find that out. */
 static bool has_instant_columns(struct dr_partition *p)
 {
-    const struct partition_rows rows = partition_ask(
+    const struct dr_sql_rows rows = partition_ask(
         p,
         "SELECT 1 FROM information_schema.INNODB_TABLES t WHERE LOCATE(CONCAT(?, '/', ?, '#p#'), "
         "t.NAME) = 1 AND (INSTANT_COLS > 0 /*!80029 OR TOTAL_ROW_VERSIONS > 0 */) LIMIT 1",
@@ -136,18 +137,18 @@ static bool has_instant_columns(struct dr_partition *p)
 static const char *find_obstacle(struct dr_partition *p)
 {
     const struct dr_sql_table *t = p->table;
-    const char *absent = partition_text(p, "%s.drover_detached", partition_quote(p, t->schema));
-    const struct partition_rows galera =
+    const char *absent = dr_sql_format(&p->x, "%s.drover_detached", dr_sql_name(&p->x, t->schema));
+    const struct dr_sql_rows galera =
         partition_ask(p, "SHOW VARIABLES LIKE 'wsrep\\_on'", NULL, NULL);
-    if (strcmp(partition_cell(&galera, 0, 1), "ON") == 0) {
+    if (strcmp(dr_sql_cell(&galera, 0, 1), "ON") == 0) {
         return "Galera cannot lock the table on all nodes";
     }
     if (dr_sql_table_fires(t, DR_SQL_ON_DELETE)) {
         return "a drop would not run the table's triggers";
     }
-    if (!may_run(p, partition_text(p, "ALTER TABLE %s EXCHANGE PARTITION p WITH TABLE %s_0", absent,
-                                   absent)) ||
-        !may_run(p, partition_text(p, "LOCK TABLES %s WRITE", absent))) {
+    if (!may_run(p, dr_sql_format(&p->x, "ALTER TABLE %s EXCHANGE PARTITION p WITH TABLE %s_0",
+                                  absent, absent)) ||
+        !may_run(p, dr_sql_format(&p->x, "LOCK TABLES %s WRITE", absent))) {
         return "this login needs ALTER, CREATE, DROP, INSERT and LOCK TABLES on the database";
     }
     if (p->store->info->is_mysql && has_instant_columns(p)) {
@@ -160,7 +161,7 @@ static const char *find_obstacle(struct dr_partition *p)
 static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
 {
     const struct layout l = read_layout(p, p->table->quoted);
-    const struct partition_rows rows = partition_ask(
+    const struct dr_sql_rows rows = partition_ask(
         p,
         "SELECT PARTITION_NAME, IFNULL(SUBPARTITION_NAME, PARTITION_NAME) FROM "
         "information_schema.PARTITIONS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY "
@@ -168,13 +169,13 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
         p->table->schema, p->table->name);
     json_t *pieces = json_array();
     for (size_t i = 0; i < rows.count; i++) {
-        if (strcmp(partition_cell(&rows, i, 0), id) == 0) {
-            dr_json_push(&pieces, json_string(partition_cell(&rows, i, 1)));
+        if (strcmp(dr_sql_cell(&rows, i, 0), id) == 0) {
+            dr_json_push(&pieces, json_string(dr_sql_cell(&rows, i, 1)));
         }
     }
     *obstacle_out = find_obstacle(p);
     return json_pack("{s:s, s:s, s:s, s:s, s:o}", "id", id, "schema",
-                     partition_quote(p, p->table->schema), "table", p->table->quoted, "partition",
+                     dr_sql_name(&p->x, p->table->schema), "table", p->table->quoted, "partition",
                      find_definition(p, &l, id), "pieces", pieces);
 }
 
@@ -182,7 +183,7 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
 
 static const char *piece_source(struct dr_partition *p, size_t i)
 {
-    return partition_text(p, "%s PARTITION (%s)", table_name(p), piece_name(p, i));
+    return dr_sql_format(&p->x, "%s PARTITION (%s)", table_name(p), piece_name(p, i));
 }
 
 static const char *source(struct dr_partition *p, size_t i)
@@ -194,19 +195,19 @@ static const char *source(struct dr_partition *p, size_t i)
 
 static bool has_rows(struct dr_partition *p, const char *from)
 {
-    return partition_ask(p, partition_text(p, "SELECT 1 FROM %s LIMIT 1", from), NULL, NULL).count >
-           0;
+    return partition_ask(p, dr_sql_format(&p->x, "SELECT 1 FROM %s LIMIT 1", from), NULL, NULL)
+               .count > 0;
 }
 
 static bool is_missing(struct dr_partition *p)
 {
-    return p->rc == DR_NOT_FOUND && partition_forgive(p, NULL);
+    return p->x.rc == DR_NOT_FOUND && partition_forgive(p, NULL);
 }
 
 static bool has_holds(struct dr_partition *p)
 {
     (void)has_rows(p, held_name(p, 0));
-    return !is_missing(p) && p->rc == DR_OK;
+    return !is_missing(p) && dr_sql_ok(&p->x);
 }
 
 static bool has_held_rows(struct dr_partition *p)
@@ -249,49 +250,43 @@ static void make_holds(struct dr_partition *p)
         at = check;
     }
     dr_str_add(&body, at);
-    const char *text = partition_take(p, &body);
+    const char *text = dr_sql_keep(&p->x, &body);
     for (size_t i = count_pieces(p); i-- > 0;) {
-        partition_run(p, "CREATE TABLE %s%s", held_name(p, i), text);
+        dr_sql_run(&p->x, "CREATE TABLE %s%s", held_name(p, i), text);
     }
 }
 
 /* The transaction only keeps sqldb from connecting again, which would lose the locks unnoticed. */
 static void lock(struct dr_partition *p, const char *table, const char *other)
 {
-    if (p->rc == DR_OK && !dr_sqldb_in_transaction(p->store->db)) {
-        p->rc = dr_sqldb_begin(p->store->db, p->err);
-        partition_run(p, "SET @drover_wait = @@lock_wait_timeout, lock_wait_timeout = 1, "
-                         "@drover_row_wait = @@innodb_lock_wait_timeout, "
-                         "innodb_lock_wait_timeout = 1");
+    if (dr_sql_ok(&p->x) && !dr_sqldb_in_transaction(p->store->db)) {
+        dr_sql_begin(&p->x);
+        dr_sql_run(&p->x, "SET @drover_wait = @@lock_wait_timeout, lock_wait_timeout = 1, "
+                          "@drover_row_wait = @@innodb_lock_wait_timeout, "
+                          "innodb_lock_wait_timeout = 1");
     }
-    partition_run(p, "%sLOCK TABLES %s WRITE%s",
-                  p->store->info->is_mysql ? "" : "SET STATEMENT max_statement_time = 0.2 FOR ",
-                  table, other == NULL ? "" : partition_text(p, ", %s WRITE", other));
+    dr_sql_run(&p->x, "%sLOCK TABLES %s WRITE%s",
+               p->store->info->is_mysql ? "" : "SET STATEMENT max_statement_time = 0.2 FOR ", table,
+               other == NULL ? "" : dr_sql_format(&p->x, ", %s WRITE", other));
 }
 
 /* The server computes the generated columns of copied rows again, in the session's zone. */
 static void copy_rows(struct dr_partition *p, const char *sql)
 {
-    static const struct dr_sqldb_setting zone = {"SET time_zone = @@global.time_zone",
-                                                 "SET time_zone = '+00:00'"};
-    if (p->rc == DR_OK) {
-        p->rc = dr_sqldb_run_with(p->store->db, &zone, sql, NULL, 0, NULL, NULL, NULL, p->err);
-    }
+    p->x.setting =
+        (struct dr_sqldb_setting){"SET time_zone = @@global.time_zone", "SET time_zone = '+00:00'"};
+    dr_sql_exec(&p->x, "%s", sql);
 }
 
 static void unlock(struct dr_partition *p)
 {
-    static const char *const statements[] = {
-        "UNLOCK TABLES",
+    dr_sqldb_rollback(p->store->db);
+    dr_sql_finally(&p->x, "UNLOCK TABLES");
+    dr_sql_finally(
+        &p->x,
         "SET lock_wait_timeout = CAST(IFNULL(@drover_wait, @@lock_wait_timeout) AS UNSIGNED), "
         "innodb_lock_wait_timeout = CAST(IFNULL(@drover_row_wait, @@innodb_lock_wait_timeout) AS "
-        "UNSIGNED)"};
-    dr_sqldb_rollback(p->store->db);
-    for (size_t i = 0; i < 2; i++) {
-        const enum dr_code rc = dr_sqldb_exec(p->store->db, statements[i], NULL, 0, NULL,
-                                              p->rc == DR_OK ? p->err : NULL);
-        p->rc = p->rc == DR_OK ? rc : p->rc;
-    }
+        "UNSIGNED)");
 }
 
 /* Unless the partition is detached, only a set of empty tables or the rest of a set is dropped. */
@@ -302,15 +297,15 @@ static void drop(struct dr_partition *p)
         for (size_t i = 1; i < count_pieces(p); i++) {
             dr_str_addf(&others, "%s%s", i > 1 ? " WRITE, " : "", held_name(p, i));
         }
-        lock(p, held_name(p, 0), others.len == 0 ? NULL : partition_take(p, &others));
+        lock(p, held_name(p, 0), others.len == 0 ? NULL : dr_sql_keep(&p->x, &others));
         if (has_held_rows(p)) {
-            p->rc = dr_fail(p->err, DR_BUSY, "an earlier try has detached it meanwhile");
+            dr_sql_fail(&p->x, DR_BUSY, "an earlier try has detached it meanwhile");
         }
-        partition_run(p, "DROP TABLE %s", held_name(p, 0));
+        dr_sql_run(&p->x, "DROP TABLE %s", held_name(p, 0));
         unlock(p);
     }
     for (size_t i = 0; i < count_pieces(p); i++) {
-        partition_run(p, "DROP TABLE IF EXISTS %s", held_name(p, i));
+        dr_sql_run(&p->x, "DROP TABLE IF EXISTS %s", held_name(p, i));
     }
 }
 
@@ -318,9 +313,9 @@ static void drop(struct dr_partition *p)
 static uint64_t read_counter(struct dr_partition *p, const char *table)
 {
     static const char option[] = " AUTO_INCREMENT=";
-    const struct partition_rows shown =
-        partition_ask(p, partition_text(p, "SHOW CREATE TABLE %s", table), NULL, NULL);
-    const char *options = strstr(partition_cell(&shown, 0, 1), "\n) ");
+    const struct dr_sql_rows shown =
+        partition_ask(p, dr_sql_format(&p->x, "SHOW CREATE TABLE %s", table), NULL, NULL);
+    const char *options = strstr(dr_sql_cell(&shown, 0, 1), "\n) ");
     const char *at = options == NULL ? NULL : strstr(options, option);
     return at == NULL ? 0 : strtoull(at + strlen(option), NULL, 10);
 }
@@ -333,8 +328,8 @@ static void spread_counter(struct dr_partition *p, uint64_t least)
     /* MyISAM refuses, which must not keep a detaching that has begun from ending. */
     if ((now > 0 || least > 0) &&
         (p->table->is_transactional || p->state == DR_PARTITION_ATTACHED)) {
-        partition_run(p, "ALTER TABLE %s AUTO_INCREMENT = %" PRIu64 ", ALGORITHM = INPLACE",
-                      table_name(p), now > least ? now : least);
+        dr_sql_run(&p->x, "ALTER TABLE %s AUTO_INCREMENT = %" PRIu64 ", ALGORITHM = INPLACE",
+                   table_name(p), now > least ? now : least);
     }
 }
 
@@ -348,10 +343,10 @@ static void exchange(struct dr_partition *p, size_t i)
         return;
     }
     if (must_unlock) {
-        partition_run(p, "UNLOCK TABLES");
+        dr_sql_run(&p->x, "UNLOCK TABLES");
     }
-    partition_run(p, "ALTER TABLE %s EXCHANGE PARTITION %s WITH TABLE %s", table_name(p),
-                  piece_name(p, i), held_name(p, i));
+    dr_sql_run(&p->x, "ALTER TABLE %s EXCHANGE PARTITION %s WITH TABLE %s", table_name(p),
+               piece_name(p, i), held_name(p, i));
     dr_fault_mark("store.sql.partition.exchanged");
     if (must_unlock) {
         lock(p, table_name(p), held_name(p, i));
@@ -364,14 +359,14 @@ static void exchange_and_drop(struct dr_partition *p)
 {
     bool is_empty = true;
     partition_load_table(p);
-    for (size_t i = 0; p->rc == DR_OK && i < count_pieces(p); i++) {
+    for (size_t i = 0; dr_sql_ok(&p->x) && i < count_pieces(p); i++) {
         exchange(p, i);
     }
     for (size_t i = 0; is_empty && i < count_pieces(p); i++) {
         is_empty = !has_rows(p, piece_source(p, i));
     }
     if (is_empty) {
-        partition_run(p, "ALTER TABLE %s DROP PARTITION %s", table_name(p), partition_name(p));
+        dr_sql_run(&p->x, "ALTER TABLE %s DROP PARTITION %s", table_name(p), partition_name(p));
     }
     unlock(p);
 }
@@ -387,12 +382,12 @@ static void detach(struct dr_partition *p)
     if (has_partition(p)) {
         exchange_and_drop(p);
     }
-    if (p->rc == DR_BUSY && !is_begun) { /* the operation may be stopped before the next try */
-        struct dr_err busy = *p->err;
-        p->rc = DR_OK;
+    if (p->x.rc == DR_BUSY && !is_begun) { /* the operation may be stopped before the next try */
+        struct dr_err busy = *p->x.err;
+        p->x.rc = DR_OK;
         drop(p);
-        *p->err = busy;
-        p->rc = DR_BUSY;
+        *p->x.err = busy;
+        p->x.rc = DR_BUSY;
     }
 }
 
@@ -405,26 +400,27 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     struct partition_level level = {0};
     bool is_made = false;
     partition_load_table(p);
-    if (p->rc != DR_OK) {
+    if (!dr_sql_ok(&p->x)) {
         (void)partition_forgive(p, difference);
         return;
     }
     list(p, NULL, &level);
     lock(p, table_name(p), NULL); /* behind a long reader, the rows would be copied in vain */
     const uint64_t counter = read_counter(p, table_name(p));
-    partition_run(p, "UNLOCK TABLES");
+    dr_sql_run(&p->x, "UNLOCK TABLES");
     for (size_t i = 0; !is_made && i < level.count; i++) {
         const struct partition_entry *e = &level.entry[i];
         if (is_range || dr_starts_with(e->bound, "DEFAULT")) {
-            const char *name = partition_quote(p, e->name);
-            copy_rows(p, partition_text(
-                             p, "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",
+            const char *name = dr_sql_name(&p->x, e->name);
+            copy_rows(p, dr_sql_format(
+                             &p->x,
+                             "ALTER TABLE %s REORGANIZE PARTITION %s INTO (%s, PARTITION %s %s)",
                              table_name(p), name, own, name, e->bound));
             is_made = !partition_forgive(p, NULL);
         }
     }
     if (!is_made) {
-        partition_run(p, "ALTER TABLE %s ADD PARTITION (%s)", table_name(p), own);
+        dr_sql_run(&p->x, "ALTER TABLE %s ADD PARTITION (%s)", table_name(p), own);
     }
     if (read_counter(p, table_name(p)) < counter) {
         lock(p, table_name(p), NULL);

@@ -26,31 +26,31 @@ static const char *member(const struct dr_partition *p, const char *key)
 
 static void list(struct dr_partition *p, const char *id, struct partition_level *out)
 {
-    const struct partition_rows rows =
+    const struct dr_sql_rows rows =
         partition_ask(p, partition_list_sql, id != NULL ? id : p->table->quoted, NULL);
-    const char *key = partition_cell(&rows, 0, 4);
-    out->key = key[0] == '\0' ? NULL : partition_quote(p, key);
-    out->entry = dr_arena_alloc(p->arena, (rows.count + 1) * sizeof *out->entry);
+    const char *key = dr_sql_cell(&rows, 0, 4);
+    out->key = key[0] == '\0' ? NULL : dr_sql_name(&p->x, key);
+    out->entry = dr_arena_alloc(p->x.arena, (rows.count + 1) * sizeof *out->entry);
     for (size_t i = 0; i < rows.count; i++) {
         out->entry[out->count++] =
-            (struct partition_entry){.name = partition_cell(&rows, i, 0),
-                                     .id = partition_cell(&rows, i, 1),
-                                     .bound = partition_cell(&rows, i, 2),
-                                     .has_partitions = partition_cell(&rows, i, 3)[0] == '1'};
+            (struct partition_entry){.name = dr_sql_cell(&rows, i, 0),
+                                     .id = dr_sql_cell(&rows, i, 1),
+                                     .bound = dr_sql_cell(&rows, i, 2),
+                                     .has_partitions = dr_sql_cell(&rows, i, 3)[0] == '1'};
     }
 }
 
 static json_t *define(struct dr_partition *p, const char *id, const char **obstacle_out)
 {
-    const struct partition_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
-    const struct partition_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
-    *obstacle_out = obstacle.count == 0 ? NULL : partition_cell(&obstacle, 0, 0);
+    const struct dr_sql_rows obstacle = partition_ask(p, partition_obstacles_sql, id, NULL);
+    const struct dr_sql_rows rows = partition_ask(p, partition_definition_sql, id, NULL);
+    *obstacle_out = obstacle.count == 0 ? NULL : dr_sql_cell(&obstacle, 0, 0);
     json_t *out =
         json_pack("{s:s, s:[], s:[], s:[], s:[]}", "id", id, "create", "fit", "attach", "triggers");
     for (size_t i = 0; out != NULL && i < rows.count; i++) {
-        const char *key = partition_cell(&rows, i, 0);
+        const char *key = dr_sql_cell(&rows, i, 0);
         json_t *lines = json_object_get(out, key);
-        json_t *line = json_string(partition_cell(&rows, i, 1));
+        json_t *line = json_string(dr_sql_cell(&rows, i, 1));
         if (lines == NULL) {
             dr_json_put(&out, key, line);
         } else if (json_array_append_new(lines, line) != 0) {
@@ -66,7 +66,7 @@ static json_t *define(struct dr_partition *p, const char *id, const char **obsta
 
 static const char *held_name(struct dr_partition *p)
 {
-    return partition_text(p, "%s.%s", member(p, "schema"), p->hold);
+    return dr_sql_format(&p->x, "%s.%s", member(p, "schema"), p->hold);
 }
 
 static const char *source(struct dr_partition *p, size_t i)
@@ -76,7 +76,7 @@ static const char *source(struct dr_partition *p, size_t i)
 
 static void look(struct dr_partition *p)
 {
-    const struct partition_rows found = partition_ask(
+    const struct dr_sql_rows found = partition_ask(
         p,
         "SELECT count(*) FILTER (WHERE c.relispartition), count(*) FILTER (WHERE c.relname = "
         "w.hold)"
@@ -94,7 +94,7 @@ static void find(struct dr_partition *p)
 {
     look(p);
     if (p->state == DR_PARTITION_ATTACHED) {
-        partition_run(p, "SELECT FROM %s LIMIT 0", member(p, "id"));
+        dr_sql_run(&p->x, "SELECT FROM %s LIMIT 0", member(p, "id"));
         (void)partition_forgive(p, NULL);
         look(p);
     }
@@ -102,18 +102,8 @@ static void find(struct dr_partition *p)
 
 static void begin(struct dr_partition *p, int lock_ms)
 {
-    if (p->rc == DR_OK) {
-        p->rc = dr_sqldb_begin(p->store->db, p->err);
-    }
-    partition_run(p, "SET LOCAL lock_timeout = %d", lock_ms);
-}
-
-static void end(struct dr_partition *p)
-{
-    if (p->rc == DR_OK) {
-        p->rc = dr_sqldb_commit(p->store->db, p->err);
-    }
-    dr_sqldb_rollback(p->store->db);
+    dr_sql_begin(&p->x);
+    dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", lock_ms);
 }
 
 /* The tables are renamed, so that nothing can write to them by their names either. */
@@ -124,18 +114,18 @@ static void detach(struct dr_partition *p)
         return;
     }
     begin(p, VACUUM_MS);
-    partition_run(p, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", id);
-    partition_run(p, "SET LOCAL lock_timeout = %d", LOCK_MS);
-    const struct partition_rows renames = partition_ask(
+    dr_sql_run(&p->x, "LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE", id);
+    dr_sql_run(&p->x, "SET LOCAL lock_timeout = %d", LOCK_MS);
+    const struct dr_sql_rows renames = partition_ask(
         p,
         "SELECT format('ALTER TABLE %s RENAME TO %s', relid, ?::text || CASE WHEN level > 0 THEN "
         "'_' || relid::oid ELSE '' END) FROM pg_catalog.pg_partition_tree(?::text::regclass)",
         p->hold, id);
-    partition_run(p, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
+    dr_sql_run(&p->x, "ALTER TABLE %s DETACH PARTITION %s", member(p, "parent"), id);
     for (size_t i = 0; i < renames.count; i++) {
-        partition_run(p, "%s", partition_cell(&renames, i, 0));
+        dr_sql_run(&p->x, "%s", dr_sql_cell(&renames, i, 0));
     }
-    end(p);
+    dr_sql_end(&p->x);
 }
 
 /* This locks the tables that its foreign keys refer to. */
@@ -143,8 +133,8 @@ static void drop(struct dr_partition *p)
 {
     if (p->state == DR_PARTITION_DETACHED) {
         begin(p, LOCK_MS);
-        partition_run(p, "DROP TABLE IF EXISTS %s", held_name(p));
-        end(p);
+        dr_sql_run(&p->x, "DROP TABLE IF EXISTS %s", held_name(p));
+        dr_sql_end(&p->x);
     }
 }
 
@@ -157,31 +147,31 @@ struct parent {
 /* The parent of a sub-partition keeps its name when the table is renamed. */
 static struct parent find_parent(struct dr_partition *p)
 {
-    const struct partition_rows inner = partition_ask(
+    const struct dr_sql_rows inner = partition_ask(
         p, "SELECT 1 FROM pg_catalog.pg_class WHERE oid = to_regclass(?::text) AND relispartition",
         member(p, "parent"), NULL);
     const char *name =
         p->successor != NULL && inner.count == 0 ? p->successor : member(p, "parent");
-    const struct partition_rows key =
+    const struct dr_sql_rows key =
         partition_ask(p,
                       "SELECT pg_get_constraintdef(oid) FROM pg_catalog.pg_constraint WHERE "
                       "conrelid = to_regclass(?::text) AND contype = 'p'",
                       name, NULL);
-    return (struct parent){name, partition_cell(&key, 0, 0)};
+    return (struct parent){name, dr_sql_cell(&key, 0, 0)};
 }
 
 /* Gives a stored statement the parent's present name and primary key. */
 static const char *update_line(struct dr_partition *p, const struct parent *parent,
                                const char *line)
 {
-    const char *like = partition_text(p, "(LIKE %s ", member(p, "parent"));
+    const char *like = dr_sql_format(&p->x, "(LIKE %s ", member(p, "parent"));
     for (const char *at = line; *at != '\0'; at += dr_sql_token_bytes(at)) {
         if (dr_starts_with(at, like)) {
-            return partition_text(p, "%.*s(LIKE %s %s", (int)(at - line), line, parent->name,
-                                  at + strlen(like));
+            return dr_sql_format(&p->x, "%.*s(LIKE %s %s", (int)(at - line), line, parent->name,
+                                 at + strlen(like));
         }
         if (parent->key[0] != '\0' && dr_starts_with(at, "PRIMARY KEY (")) {
-            return partition_text(p, "%.*s%s", (int)(at - line), line, parent->key);
+            return dr_sql_format(&p->x, "%.*s%s", (int)(at - line), line, parent->key);
         }
     }
     return line;
@@ -191,15 +181,15 @@ static void run_lines(struct dr_partition *p, const struct parent *parent, const
                       struct dr_err *difference)
 {
     const json_t *lines = json_object_get(p->definition, key);
-    for (size_t i = 0; p->rc == DR_OK && i < json_array_size(lines); i++) {
+    for (size_t i = 0; dr_sql_ok(&p->x) && i < json_array_size(lines); i++) {
         const char *line = json_string_value(json_array_get(lines, i));
         if (difference != NULL) {
-            partition_run(p, "SAVEPOINT drover_fit");
+            dr_sql_run(&p->x, "SAVEPOINT drover_fit");
         }
-        partition_run(p, "%s", line == NULL ? "" : update_line(p, parent, line));
+        dr_sql_run(&p->x, "%s", line == NULL ? "" : update_line(p, parent, line));
         if (difference != NULL) {
             const bool has_failed = partition_forgive(p, difference);
-            partition_run(p, "%s SAVEPOINT drover_fit", has_failed ? "ROLLBACK TO" : "RELEASE");
+            dr_sql_run(&p->x, "%s SAVEPOINT drover_fit", has_failed ? "ROLLBACK TO" : "RELEASE");
         }
     }
 }
@@ -207,7 +197,7 @@ static void run_lines(struct dr_partition *p, const struct parent *parent, const
 /* Takes back what ALTER DEFAULT PRIVILEGES has granted on the tables of this transaction. */
 static void revoke_defaults(struct dr_partition *p)
 {
-    const struct partition_rows rows = partition_ask(
+    const struct dr_sql_rows rows = partition_ask(
         p,
         "SELECT DISTINCT format('REVOKE ALL ON %s FROM %s', c.oid::regclass, CASE a.grantee WHEN 0 "
         "THEN 'PUBLIC' ELSE a.grantee::regrole::text END) FROM pg_catalog.pg_class c, "
@@ -215,7 +205,7 @@ static void revoke_defaults(struct dr_partition *p)
         "c.relnamespace::regnamespace, c.relname) IN (SELECT jsonb_array_elements_text(?::jsonb))",
         member(p, "tables"), NULL);
     for (size_t i = 0; i < rows.count; i++) {
-        partition_run(p, "%s", partition_cell(&rows, i, 0));
+        dr_sql_run(&p->x, "%s", dr_sql_cell(&rows, i, 0));
     }
 }
 
@@ -223,19 +213,19 @@ static void revoke_defaults(struct dr_partition *p)
 static void follow_parent(struct dr_partition *p, const char *parent, struct dr_err *difference)
 {
     const char *inherited = member(p, "inherited");
-    const struct partition_rows rows =
+    const struct dr_sql_rows rows =
         partition_ask(p, partition_outdated_sql, parent, inherited[0] == '\0' ? "{}" : inherited);
     const char *said = "like its table today, it is";
     for (size_t i = 0; i < rows.count; i++) {
-        const char *words = partition_cell(&rows, i, 1);
-        partition_run(p, "%s", partition_cell(&rows, i, 0));
-        if (i == 0 || strcmp(words, partition_cell(&rows, i - 1, 1)) != 0) {
-            said = partition_text(p, "%s%s %s", said, i > 0 ? "," : "", words);
+        const char *words = dr_sql_cell(&rows, i, 1);
+        dr_sql_run(&p->x, "%s", dr_sql_cell(&rows, i, 0));
+        if (i == 0 || strcmp(words, dr_sql_cell(&rows, i - 1, 1)) != 0) {
+            said = dr_sql_format(&p->x, "%s%s %s", said, i > 0 ? "," : "", words);
         }
     }
     if (rows.count > 0) {
         const bool has_failure = difference->code != DR_OK;
-        said = has_failure ? partition_text(p, "%s; %s", difference->msg, said) : said;
+        said = has_failure ? dr_sql_format(&p->x, "%s; %s", difference->msg, said) : said;
         (void)dr_fail(difference, DR_CONFLICT, "%s", said);
     }
 }
@@ -243,26 +233,26 @@ static void follow_parent(struct dr_partition *p, const char *parent, struct dr_
 /* A partition cannot be attached while the default partition has rows that belong in it. */
 static void take_from_default(struct dr_partition *p, const char *parent)
 {
-    const struct partition_rows found = partition_ask(p, partition_default_sql, parent, NULL);
-    const char *columns = partition_cell(&found, 0, 1);
+    const struct dr_sql_rows found = partition_ask(p, partition_default_sql, parent, NULL);
+    const char *columns = dr_sql_cell(&found, 0, 1);
     if (found.count > 0) {
-        partition_run(p,
-                      "WITH moved AS (DELETE FROM %s WHERE %s RETURNING %s) "
-                      "INSERT INTO %s (%s) SELECT %s FROM moved",
-                      partition_cell(&found, 0, 0), member(p, "condition"), columns,
-                      member(p, "id"), columns, columns);
+        dr_sql_run(&p->x,
+                   "WITH moved AS (DELETE FROM %s WHERE %s RETURNING %s) "
+                   "INSERT INTO %s (%s) SELECT %s FROM moved",
+                   dr_sql_cell(&found, 0, 0), member(p, "condition"), columns, member(p, "id"),
+                   columns, columns);
     }
 }
 
 /* A published partition is never dropped, so its subscribers came later and lack it. */
 static void check_subscribers(struct dr_partition *p, const char *parent)
 {
-    const struct partition_rows name =
+    const struct dr_sql_rows name =
         partition_ask(p, "SELECT n[1], n[2] FROM parse_ident(?::text) n", member(p, "id"), NULL);
-    if (p->rc == DR_OK) {
-        p->rc = dr_dest_check_subscribers(p->store->db, partition_cell(&name, 0, 0),
-                                          partition_cell(&name, 0, 1), parent, p->arena,
-                                          &(const char *){NULL}, p->err);
+    if (dr_sql_ok(&p->x)) {
+        p->x.rc = dr_dest_check_subscribers(p->store->db, dr_sql_cell(&name, 0, 0),
+                                            dr_sql_cell(&name, 0, 1), parent, p->x.arena,
+                                            &(const char *){NULL}, p->x.err);
     }
 }
 
@@ -278,10 +268,10 @@ static void remake(struct dr_partition *p, struct dr_err *difference)
     run_lines(p, &parent, "attach", NULL);
     follow_parent(p, parent.name, &part);
     take_from_default(p, parent.name);
-    partition_run(p, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
-                  member(p, "bound"));
+    dr_sql_run(&p->x, "ALTER TABLE %s ATTACH PARTITION %s %s", parent.name, member(p, "id"),
+               member(p, "bound"));
     run_lines(p, &parent, "triggers", &part);
-    end(p);
+    dr_sql_end(&p->x);
     if (!partition_forgive(p, difference)) {
         *difference = part;
     }

@@ -10,14 +10,11 @@ struct partition_twin {
     uint64_t count, in_batch;
 };
 
-/* A table, and for a step one of its partitions. The first failure sticks in `rc`: later statements
- * are not sent, and give no rows. */
+/* A table, and for a step one of its partitions. */
 struct dr_partition {
     struct sql_store *store;
     const struct partition_dialect *dialect;
-    struct dr_arena *arena;
-    enum dr_code rc;
-    struct dr_err *err; /* of the call that is running */
+    struct dr_sql_script x; /* its `err` is that of the call that is running */
     const char *collection;
     struct sql_store_table *walked; /* the survey's, which a new look-up could destroy; or NULL */
     struct dr_sql_table *table;     /* NULL until partition_load_table */
@@ -71,20 +68,10 @@ void partition_init(struct dr_partition *p, struct sql_store *s, const char *col
                     struct dr_err *err);
 void partition_fini(struct dr_partition *p);
 void partition_load_table(struct dr_partition *p);
-/* Texts in the arena. */
-const char *partition_text(struct dr_partition *p, const char *fmt, ...) DR_PRINTF(2, 3);
-const char *partition_take(struct dr_partition *p, struct dr_str *text); /* releases `text` */
-const char *partition_quote(struct dr_partition *p, const char *name);
-void partition_run(struct dr_partition *p, const char *fmt, ...) DR_PRINTF(2, 3);
-/* The result of a query, with up to two text parameters. NULL values are "". */
-struct partition_rows {
-    const char **cell;
-    size_t count, columns;
-};
-struct partition_rows partition_ask(struct dr_partition *p, const char *sql, const char *a,
-                                    const char *b);
-const char *partition_cell(const struct partition_rows *rows, size_t row, size_t column);
-uint64_t partition_number(const struct partition_rows *rows, size_t column); /* of the first row */
+/* The result of a query, with up to two text parameters. */
+struct dr_sql_rows partition_ask(struct dr_partition *p, const char *sql, const char *a,
+                                 const char *b);
+uint64_t partition_number(const struct dr_sql_rows *rows, size_t column); /* of the first row */
 /* Whether the last failure is one that waiting will not cure. It is then taken back, and moved to
  * `why` (may be NULL) unless that has one already. */
 bool partition_forgive(struct dr_partition *p, struct dr_err *why);

@@ -104,14 +104,14 @@ static void save_cursor(struct reading *r, struct dr_cursor *to)
     dr_str_clear(&r->row);
     dr_values_encode(v, FIELDS + 1, &r->row);
     if (r->row.len > DR_CURSOR_BYTES_MAX) {
-        r->p->rc = dr_fail(r->p->err, DR_REFUSED, "a key is too long to be remembered");
+        dr_sql_fail(&r->p->x, DR_REFUSED, "a key is too long to be remembered");
         return;
     }
     memcpy(to->data, r->row.data, r->row.len);
     to->len = (uint32_t)r->row.len;
 }
 
-static struct partition_rows ask_pages(struct dr_partition *p)
+static struct dr_sql_rows ask_pages(struct dr_partition *p)
 {
     return partition_ask(p, partition_pages_sql, p->dialect->source(p, 0), NULL);
 }
@@ -198,16 +198,13 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 static void select_rows(struct dr_partition *p, const char *from, const struct reading *next,
                         dr_sqldb_row_fn row, void *arg)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    dr_str_add(&sql, "SELECT ");
-    dr_sql_table_add_reads(p->table, &sql);
-    dr_str_addf(&sql, " FROM %s AS drover_rows", from);
+    dr_str_add(&p->x.text, "SELECT ");
+    dr_sql_table_add_reads(p->table, &p->x.text);
+    dr_str_addf(&p->x.text, " FROM %s AS drover_rows", from);
     if (next != NULL) {
-        add_next_rows(next, &sql);
+        add_next_rows(next, &p->x.text);
     }
-    if (p->rc == DR_OK) {
-        p->rc = dr_sqldb_query(p->store->db, sql.data, NULL, 0, row, arg, p->err);
-    }
+    dr_sql_send(&p->x, row, arg);
 }
 
 /* The next range of slots is sized to fill most of a batch. One that overflows is read again. */
@@ -251,9 +248,9 @@ static bool read_some(struct reading *r)
         return false;
     }
     select_rows(p, from, r, take_row, r);
-    if (p->rc == DR_STOPPED && r->is_full) {
-        dr_err_clear(p->err);
-        p->rc = DR_OK;
+    if (p->x.rc == DR_STOPPED && r->is_full) {
+        dr_err_clear(p->x.err);
+        p->x.rc = DR_OK;
     }
     if (r->is_by_page ? pass_slots(r) : pass_rows(r)) {
         r->field[SOURCE]++;
@@ -262,7 +259,7 @@ static bool read_some(struct reading *r)
     }
     r->field[ROWS] += r->rows;
     r->field[DIGEST] += r->digest;
-    return p->rc == DR_OK;
+    return dr_sql_ok(&p->x);
 }
 
 /* ---- identical rows of a table without a key ---- */
@@ -304,7 +301,7 @@ static void count_twins(struct dr_partition *p)
         qsort(h.at, h.count, sizeof *h.at, compare_hashes);
     }
     p->twin_count = 0;
-    for (size_t first = 0, end = 0; p->rc == DR_OK && first < h.count; first = end) {
+    for (size_t first = 0, end = 0; dr_sql_ok(&p->x) && first < h.count; first = end) {
         while (end < h.count && h.at[end] == h.at[first]) {
             end++;
         }
@@ -315,7 +312,7 @@ static void count_twins(struct dr_partition *p)
             p->twin[p->twin_count++] = (struct partition_twin){h.at[first], end - first, 0};
         }
     }
-    p->has_twins_counted = p->rc == DR_OK;
+    p->has_twins_counted = dr_sql_ok(&p->x);
     dr_free(h.at);
     dr_str_fini(&h.row);
 }
@@ -337,11 +334,11 @@ static void note_twins(struct dr_partition *p, struct dr_batch *batch)
             twin->in_batch++;
         }
     }
-    for (uint64_t i = 0; p->rc == DR_OK && i < batch->count; i++) {
+    for (uint64_t i = 0; dr_sql_ok(&p->x) && i < batch->count; i++) {
         struct partition_twin *twin = find_twin(p, &batch->item[i]);
         if (twin != NULL && twin->in_batch > 0 && twin->in_batch < twin->count) {
-            p->rc = dr_sql_batch_note_twins(batch, i, (int64_t)(twin->count - twin->in_batch), room,
-                                            columns, p->err);
+            p->x.rc = dr_sql_batch_note_twins(batch, i, (int64_t)(twin->count - twin->in_batch),
+                                              room, columns, p->x.err);
         }
         if (twin != NULL) {
             twin->in_batch = 0;
@@ -354,14 +351,14 @@ static void note_twins(struct dr_partition *p, struct dr_batch *batch)
 const char *partition_find_read_obstacle(struct dr_partition *p, uint64_t rows)
 {
     return p->table->key.count == 0 && rows > KEYLESS_ROWS_MAX
-               ? partition_text(p, "the table has no key, and it has over %d rows",
-                                KEYLESS_ROWS_MAX)
+               ? dr_sql_format(&p->x, "the table has no key, and it has over %d rows",
+                               KEYLESS_ROWS_MAX)
                : NULL;
 }
 
 static void start_pages(struct reading *r)
 {
-    const struct partition_rows pages = ask_pages(r->p);
+    const struct dr_sql_rows pages = ask_pages(r->p);
     r->field[FILES] = partition_number(&pages, 0);
     r->field[HORIZON] = r->p->state == DR_PARTITION_ATTACHED ? partition_number(&pages, 1) : 0;
     r->field[END] = partition_number(&pages, 2) * PAGE_SLOTS;
@@ -374,7 +371,7 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
     struct reading r = {.p = p, .budget = budget, .batch = batch};
     dr_batch_reset(batch);
     partition_load_table(p);
-    if (p->rc != DR_OK) {
+    if (!dr_sql_ok(&p->x)) {
         return;
     }
     begin_reading(&r);
@@ -388,17 +385,17 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
     do {
         batch->is_end = !read_some(&r);
     } while (!batch->is_end && batch->count == 0);
-    if (p->rc == DR_OK && p->twin_count > 0) {
+    if (dr_sql_ok(&p->x) && p->twin_count > 0) {
         note_twins(p, batch);
     }
-    if (p->rc == DR_OK && p->schema_text == NULL) {
-        p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->arena);
-        p->rc = p->schema_text == NULL ? dr_fail_text(p->err) : DR_OK;
+    if (dr_sql_ok(&p->x) && p->schema_text == NULL) {
+        p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->x.arena);
+        p->x.rc = p->schema_text == NULL ? dr_fail_text(p->x.err) : DR_OK;
     }
-    if (p->rc == DR_OK) {
+    if (dr_sql_ok(&p->x)) {
         batch->schema = dr_arena_strdup(batch->arena, p->schema_text);
     }
-    if (p->rc == DR_OK) {
+    if (dr_sql_ok(&p->x)) {
         save_cursor(&r, &batch->after);
     }
     end_reading(&r);
@@ -407,13 +404,13 @@ void partition_read(struct dr_partition *p, const struct dr_budget *budget,
 /* Without a horizon the rows were read after the detaching. */
 static bool has_same_pages(struct dr_partition *p, const uint64_t *read)
 {
-    const struct partition_rows pages = ask_pages(p);
-    const struct partition_rows counted = partition_ask(
+    const struct dr_sql_rows pages = ask_pages(p);
+    const struct dr_sql_rows counted = partition_ask(
         p,
-        partition_text(p,
-                       "SELECT count(*), count(*) FILTER (WHERE age(xmin) BETWEEN 0 AND "
-                       "(SELECT age('%" PRIu32 "'::xid))) FROM %s",
-                       (uint32_t)read[HORIZON], p->dialect->source(p, 0)),
+        dr_sql_format(&p->x,
+                      "SELECT count(*), count(*) FILTER (WHERE age(xmin) BETWEEN 0 AND "
+                      "(SELECT age('%" PRIu32 "'::xid))) FROM %s",
+                      (uint32_t)read[HORIZON], p->dialect->source(p, 0)),
         NULL, NULL);
     const bool is_old = partition_number(&counted, 1) == 0 &&
                         partition_number(&pages, 1) - read[HORIZON] < TRANSACTIONS_MAX;
@@ -431,10 +428,10 @@ bool partition_is_same(struct dr_partition *p, const struct dr_cursor *cursor, u
     dr_sql_table_destroy(p->table);
     p->table = NULL;
     partition_load_table(p);
-    if (p->rc != DR_OK) {
+    if (!dr_sql_ok(&p->x)) {
         return false;
     }
-    p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->arena);
+    p->schema_text = dr_sql_batch_schema(p->store->db, p->table, p->x.arena);
     load_cursor(&read, cursor);
     begin_reading(&again);
     bool is_same = read.field[ROWS] == rows && p->schema_text != NULL &&

@@ -39,20 +39,17 @@ static enum dr_code count_selected(struct checking *k, const char *prefix, const
                                    uint64_t rows_max, int64_t *out, struct dr_err *err)
 {
     struct sql_store_walk w;
-    struct sql_store_query q;
     bool is_first = false;
     struct dr_range scan = k->range;
     scan.access = DR_BY_SCAN;
     DR_TRY(sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err));
-    sql_store_query_init_in(&q, k->store, &w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(k->store, &w, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
                 condition);
     sql_store_add_selection(&q, &w, &is_first);
     sql_store_add_unreferenced(&q, &w, &is_first);
-    dr_str_addf(&q.text, " LIMIT %" PRIu64 ") drover_found", rows_max);
-    enum dr_code rc = sql_store_query_number(k->store, &q, out, err);
-    sql_store_query_fini(&q);
-    return rc;
+    *out = dr_sql_number(&q, " LIMIT %" PRIu64 ") drover_found", rows_max);
+    return q.rc;
 }
 
 static enum dr_code check_erased(struct checking *k, struct dr_err *err)
@@ -109,14 +106,12 @@ static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    enum dr_code rc = find(&k->table, &condition, err);
-    if (rc == DR_OK) {
-        rc = may_meet(k, "", condition.sql, &is_met, err);
-    }
+    DR_TRY(find(&k->table, &condition, err));
+    DR_TRY(may_meet(k, "", condition.sql, &is_met, err));
     if (is_met) {
         sql_store_warn(&k->warning, condition.reason);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
@@ -125,19 +120,17 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
     bool is_met = false;
     DR_TRY(warn_if_met(k, dr_sql_promise_large_objects, err));
     DR_TRY(warn_if_met(k, dr_sql_sight_misfits, err));
-    enum dr_code rc = dr_sql_promise_restorable(&k->table, &condition, err);
-    if (rc == DR_OK) {
-        rc = may_meet(k, "NOT ", condition.sql, &is_met, err);
-    }
-    if (rc == DR_OK && is_met && k->range.allows_misfits) {
+    DR_TRY(dr_sql_promise_restorable(&k->table, &condition, err));
+    DR_TRY(may_meet(k, "NOT ", condition.sql, &is_met, err));
+    if (is_met && k->range.allows_misfits) {
         dr_copy_text(k->check->misfit, sizeof k->check->misfit, condition.reason);
-    } else if (rc == DR_OK && is_met) {
+    } else if (is_met) {
         sql_store_warn(&k->warning, "some rows may stay and block the run, because ");
         dr_str_addf(&k->warning, "%s; %s, " DR_SQL_MISFIT_OPTIONS, condition.reason,
                     condition.remedy);
     }
     dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code check_planned(struct checking *k, struct dr_err *err)
@@ -174,19 +167,13 @@ enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
                                   struct dr_undo_check *check, struct dr_err *err)
 {
     struct sql_store *s = impl;
-    struct checking k = {.store = s,
-                         .range = *range,
-                         .check = check,
-                         .table = {.db = s->db, .arena = dr_arena_create(CHECK_BLOCK_BYTES)}};
-    enum dr_code rc = k.table.arena == NULL
-                          ? dr_fail_nomem(err)
-                          : sql_store_split_name(range->collection, k.table.arena, &k.table.schema,
-                                                 &k.table.table, err);
-    if (rc == DR_OK) {
-        rc = check->is_erased      ? check_erased(&k, err)
-             : range->mask != NULL ? check_masks(&k, err)
-                                   : check_planned(&k, err);
-    }
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(CHECK_BLOCK_BYTES);
+    struct checking k = {
+        .store = s, .range = *range, .check = check, .table = {.db = s->db, .arena = a}};
+    DR_TRY(sql_store_split_name(range->collection, a, &k.table.schema, &k.table.table, err));
+    enum dr_code rc = check->is_erased      ? check_erased(&k, err)
+                      : range->mask != NULL ? check_masks(&k, err)
+                                            : check_planned(&k, err);
     if (rc == DR_UNKNOWN) { /* nothing here is committed */
         const struct dr_err lost = *err;
         rc = dr_fail(err, DR_UNREACHABLE, "%s", lost.msg);
@@ -195,6 +182,5 @@ enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
         sql_store_table_forget(s, range->collection); /* a retry must see the remedy */
     }
     dr_str_fini(&k.warning);
-    dr_arena_destroy(k.table.arena);
     return rc;
 }

@@ -34,7 +34,7 @@ void sql_store_plan_references(struct sql_store_walk *w)
 
 /* With `is_per_row` the form is one that planners cannot turn into a join, which would read all of
  * the child for every batch. */
-static void add_no_child(struct sql_store_query *q, const struct sql_store_table *t,
+static void add_no_child(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct sql_store_child *child, bool is_per_row)
 {
     dr_str_addf(&q->text, "%s(SELECT 1 FROM %s drover_child WHERE %s",
@@ -51,7 +51,7 @@ static void add_no_child(struct sql_store_query *q, const struct sql_store_table
     dr_str_add(&q->text, !q->is_pg ? " LIMIT 1) IS NULL" : is_per_row ? " OFFSET 0)" : ")");
 }
 
-void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_store_walk *w,
+void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_walk *w,
                                 bool *is_first)
 {
     for (uint32_t i = 0; i < w->table->child_count; i++) {
@@ -82,11 +82,9 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
                                          struct dr_sql_references *out, struct dr_str *warning,
                                          struct dr_err *err)
 {
-    struct sql_store_query q;
     DR_AUTO(str) struct dr_str names = {0};
     bool is_first = true;
-    int64_t rows = 0;
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     /* A difference, because only "no child AND no child" can be planned as joins. */
     for (int i = 0; i < 2; i++) {
         dr_str_addf(&q.text, "%s (SELECT count(*) FROM %s", i == 0 ? "SELECT" : ") -",
@@ -106,31 +104,27 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
             dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", child->name);
         }
     }
-    dr_str_addc(&q.text, ')');
-    enum dr_code rc = names.len > 0 ? sql_store_query_number(s, &q, &rows, err) : DR_OK;
-    const bool has_timed_out = rc == DR_UNREACHABLE || rc == DR_BUSY;
+    const int64_t rows = names.len > 0 ? dr_sql_number(&q, ")") : 0;
+    const bool has_timed_out = dr_sql_forgive(&q, DR_UNREACHABLE) || dr_sql_forgive(&q, DR_BUSY);
     if (has_timed_out || (rows > 0 && c->selected != DR_EXTENT_COUNTED)) {
         c->referenced = sql_store_probe_referenced(s, w);
     }
     if (has_timed_out) {
         sql_store_warn(warning,
                        "rows that other tables refer to stay; they could not be counted in time");
-        dr_err_clear(err);
-        rc = DR_OK;
     }
     *out = (struct dr_sql_references){.tables = dr_arena_strdup(a, dr_str_text(&names)),
-                                      .rows = rc == DR_OK ? (uint64_t)rows : 0,
+                                      .rows = (uint64_t)rows,
                                       .is_tree = w->is_tree};
-    sql_store_query_fini(&q);
-    return rc;
+    return q.rc;
 }
 
 static enum dr_code take_heir(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     for (struct dr_sql_obstacle *o = arg; o != NULL; o = o->next) {
-        if (o->kind == DR_OBSTACLE_HEIR && sql_store_is(&v[0], o->schema) &&
-            sql_store_is(&v[1], o->table)) {
+        if (o->kind == DR_OBSTACLE_HEIR && dr_sql_is(&v[0], o->schema) &&
+            dr_sql_is(&v[1], o->table)) {
             o->is_idle = false;
         }
     }
@@ -140,7 +134,6 @@ static enum dr_code take_heir(void *arg, const struct dr_value *v, uint32_t coun
 enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
                                         struct dr_collection *c, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
     c->keeps_parents = !w->may_cascade;
     if (w->table->described->heirs.count == 0) {
@@ -153,17 +146,16 @@ enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_st
     const struct sql_store_walk all = {.table = w->table,
                                        .filter = w->filter,
                                        .spec = {.where = w->spec.where, .zone = w->spec.zone}};
-    sql_store_query_init_in(&q, s, &all);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &all, err);
     dr_str_addf(&q.text,
                 "SELECT nspname::text, relname::text FROM pg_class c, pg_namespace n, "
                 "(SELECT DISTINCT tableoid AS heir FROM %s",
                 w->table->quoted);
     sql_store_add_selection(&q, &all, &is_first);
     dr_str_add(&q.text, ") due WHERE c.oid = heir AND n.oid = relnamespace");
-    enum dr_code rc = sql_store_query_rows(s, &q, take_heir, c->obstacles, err);
+    enum dr_code rc = dr_sql_send(&q, take_heir, c->obstacles);
     for (struct dr_sql_obstacle *o = c->obstacles; rc != DR_OK && o != NULL; o = o->next) {
         o->is_idle = false;
     }
-    sql_store_query_fini(&q);
     return rc;
 }

@@ -33,7 +33,7 @@ static enum dr_code take_names(struct dr_sql_batch *b, const struct dr_value *na
 {
     b->shape.column = dr_arena_alloc(b->arena, count * sizeof *b->shape.column);
     for (uint32_t k = 0; k < count; k++) {
-        b->shape.column[k] = (struct dr_sql_column){.name = sql_store_copy(b->arena, &name[k])};
+        b->shape.column[k] = (struct dr_sql_column){.name = dr_sql_text(b->arena, &name[k])};
         if (b->shape.column[k].name == NULL) {
             return dr_fail_nomem(err);
         }

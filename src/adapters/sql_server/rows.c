@@ -7,7 +7,7 @@ bool sql_store_is_archived_plainly(const struct sql_store_column *c)
     return c->read == c->quoted;
 }
 
-void sql_store_add_archived(struct sql_store_query *q, const struct sql_store_table *t)
+void sql_store_add_archived(struct dr_sql_script *q, const struct sql_store_table *t)
 {
     q->returns_columns = true;
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -21,7 +21,7 @@ void sql_store_add_archived(struct sql_store_query *q, const struct sql_store_ta
     }
 }
 
-void sql_store_add_stored(struct sql_store_query *q, const struct sql_store_table *t)
+void sql_store_add_stored(struct dr_sql_script *q, const struct sql_store_table *t)
 {
     const char *comma = "";
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -33,7 +33,7 @@ void sql_store_add_stored(struct sql_store_query *q, const struct sql_store_tabl
     }
 }
 
-void sql_store_add_read_key(struct sql_store_query *q, const struct sql_store_table *t)
+void sql_store_add_read_key(struct dr_sql_script *q, const struct sql_store_table *t)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_add(&q->text, i == 0 ? "" : ", ");
@@ -41,7 +41,7 @@ void sql_store_add_read_key(struct sql_store_query *q, const struct sql_store_ta
     }
 }
 
-void sql_store_add_key_columns(struct sql_store_query *q, const struct sql_store_table *t)
+void sql_store_add_key_columns(struct dr_sql_script *q, const struct sql_store_table *t)
 {
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(&q->text, "%s%s", i == 0 ? "" : ", ", t->column[t->key[i]].quoted);
@@ -70,7 +70,7 @@ enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct 
 /* PostgreSQL takes far longer to plan a long OR than to run it. For a long list it would read a
  * table of middling size once for each batch, so limits that it cannot see through hide the length.
  */
-static void add_key_rows(struct sql_store_query *q, const struct sql_store_table *t,
+static void add_key_rows(struct dr_sql_script *q, const struct sql_store_table *t,
                          const struct dr_value *keys, const uint64_t *pick, uint64_t from,
                          uint64_t upto)
 {
@@ -87,7 +87,7 @@ static void add_key_rows(struct sql_store_query *q, const struct sql_store_table
                 INT32_MAX);
 }
 
-void sql_store_add_keys(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
                         uint64_t upto)
 {

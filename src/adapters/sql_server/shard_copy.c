@@ -11,7 +11,7 @@ enum { ROWS_FIRST = 5000, ROW_BYTES_GUESS = 1024, ROUNDS_MAX = 64 };
 /* ---- the cursor: a JSON array of the last key's texts ---- */
 
 enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
-                                   char **text_out, bool *found_out, struct dr_err *err)
+                                   const char **text_out, bool *found_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = NULL;
     *found_out = cursor->len > 0;
@@ -24,16 +24,15 @@ enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct 
     }
     for (uint32_t i = 0; i < t->key_count; i++) {
         const char *text = json_string_value(json_array_get(list, i));
-        text_out[i] = text == NULL ? NULL : dr_arena_strdup(t->arena, text);
-        if (text_out[i] == NULL) {
-            return text == NULL ? dr_fail(err, DR_CORRUPT, "the cursor holds no text")
-                                : dr_fail_text(err);
+        if (text == NULL) {
+            return dr_fail(err, DR_CORRUPT, "the cursor holds no text");
         }
+        text_out[i] = dr_arena_strdup(t->arena, text);
     }
     return DR_OK;
 }
 
-enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
+enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, const char *const *text,
                                     struct dr_cursor *cursor, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
@@ -57,64 +56,24 @@ enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const
 
 /* ---- where a batch ends ---- */
 
-struct bound {
-    const struct sql_shard_table *t;
-    char **text;
-    bool is_found;
-};
-
-static enum dr_code take_bound(void *arg, const struct dr_value *v, uint32_t count,
-                               struct dr_err *err)
+enum dr_code shard_narrow_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                                uint64_t rows_max, struct sql_shard_range *range)
 {
-    struct bound *b = arg;
-    for (uint32_t i = 0; i < b->t->key_count && i < count; i++) {
-        b->text[i] = v[i].type == DR_V_INT ? dr_arena_printf(b->t->arena, "%lld", (long long)v[i].i)
-                                           : sql_store_copy(b->t->arena, &v[i]);
-        if (b->text[i] == NULL) {
-            return dr_fail_nomem(err);
-        }
-    }
-    b->is_found = true;
-    return DR_OK;
-}
-
-enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_table *t,
-                                uint64_t rows_max, struct sql_shard_range *range,
-                                struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct bound b = {.t = t, .text = range->upto};
     assert(rows_max > 0);
     /* Without an alias, "a"::text would be named "a", and ORDER BY would sort the text. */
-    dr_str_add(&sql, "SELECT ");
+    dr_str_add(&x->text, "SELECT ");
     for (uint32_t i = 0; i < t->key_count; i++) {
-        dr_str_addf(&sql, "%s%s AS drover_k%u", i > 0 ? ", " : "", t->key[i]->key_text, i);
+        dr_str_addf(&x->text, "%s%s AS drover_k%u", i > 0 ? ", " : "", t->key[i]->key_text, i);
     }
-    dr_str_addf(&sql, " FROM %s%s%s", s->is_pg ? "ONLY " : "", t->quoted,
-                s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
-    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
-    dr_str_addf(&sql, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
-                (unsigned long long)(rows_max - 1));
-    if (rc == DR_OK) {
-        rc = sql_shard_rows(s->db, take_bound, &b, err, "%s", sql.data);
+    dr_str_addf(&x->text, " FROM %s%s%s", x->syntax->only, t->quoted, x->syntax->force_primary);
+    sql_shard_add_range(x, t, range);
+    const struct dr_sql_rows last = dr_sql_query(x, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
+                                                 (unsigned long long)(rows_max - 1));
+    for (uint32_t i = 0; last.count > 0 && i < t->key_count; i++) {
+        range->upto[i] = dr_sql_cell(&last, 0, i);
+        range->has_upto = true;
     }
-    range->has_upto = range->has_upto || b.is_found;
-    return rc;
-}
-
-enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
-                                 const struct sql_shard_table *t,
-                                 const struct sql_shard_range *range, struct dr_err *err)
-{
-    if (range->has_after) {
-        dr_str_add(to, " WHERE ");
-        DR_TRY(sql_shard_add_bound(to, s, t, true, range->after, err));
-    }
-    if (range->has_upto) {
-        dr_str_add(to, range->has_after ? " AND " : " WHERE ");
-        DR_TRY(sql_shard_add_bound(to, s, t, false, range->upto, err));
-    }
-    return DR_OK;
+    return x->rc;
 }
 
 /* ---- one batch ---- */
@@ -122,13 +81,17 @@ enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
 struct batch {
     struct sql_shard_move *m;
     struct sql_shard_range at;
-    struct dr_str range; /* " WHERE ..." or empty */
+    const char *range; /* " WHERE ..." or empty */
 };
 
-static enum dr_code make_range(struct batch *b, struct dr_err *err)
+static enum dr_code make_range(struct batch *b, uint64_t rows, struct dr_err *err)
 {
-    dr_str_clear(&b->range);
-    return sql_shard_add_range(&b->range, b->m->source, &b->m->table, &b->at, err);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(b->m, b->m->source, err);
+    b->at.has_upto = false;
+    shard_narrow_range(&x, &b->m->table, rows, &b->at);
+    sql_shard_add_range(&x, &b->m->table, &b->at);
+    b->range = dr_sql_keep(&x, &x.text);
+    return x.rc;
 }
 
 /* PostgreSQL copies straight into the shard, or into a staging table if rows conflict. MariaDB
@@ -137,20 +100,16 @@ static enum dr_code choose_places(struct batch *b, bool is_all_staged, const cha
                                   bool *staged, struct dr_err *err)
 {
     for (uint32_t i = 0; i < b->m->target_count; i++) {
-        struct sql_store *to = b->m->target[i];
-        int64_t in_the_way = is_all_staged;
-        into[i] = sql_shard_place(to, b->m->arena, "", b->m->id->name);
-        staged[i] = false;
-        if (to->is_pg && !is_all_staged) {
-            DR_TRY(sql_shard_number(to->db, &in_the_way, err,
-                                    "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x", into[i],
-                                    dr_str_text(&b->range)));
-        }
-        if (to->is_pg && in_the_way > 0) {
-            staged[i] = true;
-            into[i] =
-                dr_arena_printf(b->m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
-            DR_TRY(sql_shard_stage_make(b->m, to, err));
+        DR_AUTO(script) struct dr_sql_script x = sql_shard_script(b->m, b->m->target[i], err);
+        into[i] = sql_shard_place(&x, "", b->m->id->name);
+        staged[i] =
+            x.is_pg && (is_all_staged ||
+                        dr_sql_number(&x, "SELECT count(*) FROM (SELECT 1 FROM %s%s LIMIT 1) x",
+                                      into[i], b->range) > 0);
+        DR_TRY(x.rc);
+        if (staged[i]) {
+            into[i] = dr_sql_format(&x, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", b->m->id->name);
+            DR_TRY(sql_shard_stage_make(b->m, b->m->target[i], err));
         }
     }
     return DR_OK;
@@ -166,8 +125,7 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
     DR_TRY(choose_places(b, is_all_staged, into, staged, err));
     dr_str_addf(&select, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select,
                 m->source->is_pg ? "ONLY " : "", m->table.quoted,
-                m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", dr_str_text(&b->range),
-                m->table.keys);
+                m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", b->range, m->table.keys);
     DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err));
     for (uint32_t i = 0; !piped->is_over && i < m->target_count; i++) {
         DR_TRY(staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK);
@@ -207,34 +165,40 @@ static enum dr_code copy_batch(struct batch *b, const struct dr_budget *budget, 
                                struct dr_sqldb_piped *piped, struct dr_err *err)
 {
     bool is_staged = false;
-    enum dr_code rc = DR_OK;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        uint64_t bytes_max = rows == 1 ? UINT64_MAX : budget->bytes_max;
         *piped = (struct dr_sqldb_piped){0};
-        rc = round == 0 ? DR_OK : sql_shard_move_again(b->m, err);
-        if (rc == DR_OK) {
-            b->at.has_upto = false;
-            rc = shard_narrow_range(b->m->source, &b->m->table, rows, &b->at, err);
-        }
-        if (rc == DR_OK) {
-            rc = make_range(b, err);
-        }
-        if (rc == DR_OK) {
-            rc = pass_batch(b, is_staged, bytes_max, piped, err);
-        }
+        DR_TRY(round == 0 ? DR_OK : sql_shard_move_again(b->m, err));
+        DR_TRY(make_range(b, rows, err));
+        const enum dr_code rc =
+            pass_batch(b, is_staged, rows == 1 ? UINT64_MAX : budget->bytes_max, piped, err);
         if (rc == DR_EXISTS && !is_staged && b->m->source->is_pg) {
             is_staged = true;
+        } else if (rc == DR_OK && piped->is_over && rows > 1) {
+            rows = rows / 2;
+            b->m->source->pace.row_bytes *= 2;
         } else {
-            DR_TRY(rc);
-            if (piped->is_over && rows > 1) {
-                rows = rows / 2;
-                b->m->source->pace.row_bytes *= 2;
-            } else {
-                return DR_OK;
-            }
+            return rc;
         }
     }
     return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");
+}
+
+/* Sequences are advanced before the commit, and MariaDB's counters after it. */
+static enum dr_code copy_next(struct batch *b, const struct dr_budget *budget,
+                              struct dr_cursor *cursor, struct dr_sqldb_piped *piped,
+                              struct dr_err *err)
+{
+    struct sql_shard_move *m = b->m;
+    DR_TRY(sql_shard_cursor_read(cursor, &m->table, b->at.after, &b->at.has_after, err));
+    DR_TRY(copy_batch(b, budget, sql_shard_plan_rows(m->source, m->id, budget), piped, err));
+    if (!b->at.has_upto && m->source->is_pg) {
+        DR_TRY(sql_shard_sync_numbers(m, err));
+    }
+    DR_TRY(sql_shard_move_commit(m, err));
+    if (b->at.has_upto) {
+        return sql_shard_cursor_write(&m->table, b->at.upto, cursor, err);
+    }
+    return m->source->is_pg ? DR_OK : sql_shard_sync_numbers(m, err);
 }
 
 enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_count,
@@ -242,39 +206,19 @@ enum dr_code sql_shard_copy(void *source, void *const *target, uint32_t target_c
                             struct dr_cursor *cursor, uint64_t *rows_out, uint64_t *bytes_out,
                             bool *is_end_out, struct dr_err *err)
 {
-    struct sql_store *s = source;
     struct sql_shard_move m;
     struct batch b = {.m = &m};
     struct dr_sqldb_piped piped = {0};
     dr_mono_ms begun = dr_mono_now();
-    dr_str_init(&b.range);
     enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, true, err);
     if (rc == DR_OK) {
-        rc = sql_shard_cursor_read(cursor, &m.table, b.at.after, &b.at.has_after, err);
+        rc = copy_next(&b, budget, cursor, &piped, err);
     }
-    if (rc == DR_OK) {
-        rc = copy_batch(&b, budget, sql_shard_plan_rows(s, id, budget), &piped, err);
-    }
-    bool is_end = rc == DR_OK && !b.at.has_upto;
-    if (is_end && s->is_pg) {
-        rc = sql_shard_sync_numbers(&m, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_move_commit(&m, err);
-    }
-    if (rc == DR_OK && is_end && !s->is_pg) {
-        rc = sql_shard_sync_numbers(&m, err);
-    }
-    if (rc == DR_OK && !is_end) {
-        rc = sql_shard_cursor_write(&m.table, b.at.upto, cursor, err);
-    }
-    if (rc == DR_OK) {
-        shard_note_pace(s, &piped, dr_mono_now() - begun);
-        *rows_out = piped.rows;
-        *bytes_out = piped.bytes;
-        *is_end_out = is_end;
-    }
-    dr_str_fini(&b.range);
     sql_shard_move_end(&m);
-    return rc;
+    DR_TRY(rc);
+    shard_note_pace(source, &piped, dr_mono_now() - begun);
+    *rows_out = piped.rows;
+    *bytes_out = piped.bytes;
+    *is_end_out = !b.at.has_upto;
+    return DR_OK;
 }

@@ -10,45 +10,39 @@ enum { KEYS_MAX = 900, COMPOSITE_KEYS_MAX = 100, PIECE_BYTES = 256 * 1024 };
 /* ---- deleting ---- */
 
 /* "1" for the list after IN, or "(a = 1 AND b = 2)". */
-static enum dr_code add_key(struct dr_str *sql, const struct sql_shard_move *m,
-                            const struct shard_line *line, struct dr_err *err)
+static void add_key(struct dr_sql_script *x, const struct sql_shard_table *t,
+                    const struct shard_line *line)
 {
-    const struct sql_shard_table *t = &m->table;
     const char *at = line->values;
     DR_AUTO(str) struct dr_str text = {0};
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+    for (uint32_t i = 0; i < t->key_count; i++) {
         at = shard_read_field(at, &text);
         if (t->key_count > 1) {
-            dr_str_addf(sql, "%s%s = ", i == 0 ? "(" : " AND ", t->key[i]->quoted);
+            dr_str_addf(&x->text, "%s%s = ", i == 0 ? "(" : " AND ", t->key[i]->quoted);
         }
-        rc = shard_add_literal(sql, m->source, t->key[i], dr_str_text(&text), err);
+        shard_add_literal(x, t->key[i], dr_str_text(&text));
     }
-    dr_str_add(sql, t->key_count > 1 ? ")" : "");
-    return rc;
+    dr_str_add(&x->text, t->key_count > 1 ? ")" : "");
 }
 
 enum dr_code shard_deliver_keys(struct sql_shard_move *m, struct sql_store *to,
                                 const struct shard_line *keys, struct dr_err *err)
 {
     const bool is_composite = m->table.key_count > 1;
-    const char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    DR_AUTO(str) struct dr_str list = {0};
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *place = sql_shard_place(&x, "", m->id->name);
     while (keys != NULL) {
-        dr_str_clear(&list);
+        /* A scan would wait for the rows that other steps are writing. */
+        dr_str_addf(&x.text,
+                    x.is_pg ? "DELETE FROM %s WHERE %s%s("
+                            : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(",
+                    place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ");
         for (int n = 0; keys != NULL && n < (is_composite ? COMPOSITE_KEYS_MAX : KEYS_MAX); n++) {
-            if (n > 0) {
-                dr_str_add(&list, is_composite ? " OR " : ", ");
-            }
-            DR_TRY(add_key(&list, m, keys, err));
+            dr_str_add(&x.text, n == 0 ? "" : is_composite ? " OR " : ", ");
+            add_key(&x, &m->table, keys);
             keys = keys->next;
         }
-        DR_TRY(sql_shard_exec(
-            to->db, NULL, err,
-            to->is_pg ? "DELETE FROM %s WHERE %s%s(%s)"
-                      : "DELETE t FROM %s t FORCE INDEX (PRIMARY) WHERE %s%s(%s)",
-            place, is_composite ? "" : m->table.keys, is_composite ? "" : " IN ",
-            list.data)); /* a scan would wait for the rows that other steps are writing */
+        DR_TRY(dr_sql_exec(&x, ")"));
     }
     return DR_OK;
 }
@@ -112,15 +106,14 @@ static void add_values(struct dr_str *sql, const struct shard_line *line, struct
 static enum dr_code insert_values(struct sql_store *to, const char *head,
                                   const struct shard_line *line, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(to->db, NULL, err);
     DR_AUTO(str) struct dr_str field = {0};
     while (line != NULL) {
-        dr_str_clear(&sql);
-        for (; line != NULL && sql.len < PIECE_BYTES; line = line->next) {
-            dr_str_add(&sql, sql.len == 0 ? head : ",");
-            add_values(&sql, line, &field);
+        for (; line != NULL && x.text.len < PIECE_BYTES; line = line->next) {
+            dr_str_add(&x.text, x.text.len == 0 ? head : ",");
+            add_values(&x.text, line, &field);
         }
-        DR_TRY(dr_sqldb_exec(to->db, sql.data, NULL, 0, NULL, err));
+        DR_TRY(dr_sql_send(&x, NULL, NULL));
     }
     return DR_OK;
 }
@@ -161,7 +154,8 @@ enum dr_code shard_deliver_rows(struct sql_shard_move *m, struct sql_store *to,
                                 const struct shard_parcel *rows, uint32_t shard, bool displace,
                                 struct dr_err *err)
 {
-    const char *place = sql_shard_place(to, m->arena, "", m->id->name);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *place = sql_shard_place(&x, "", m->id->name);
     return to->is_pg ? copy_postgres(m, to, place, rows->first[shard], displace, err)
                      : load_mariadb(m, to, place, rows, shard, displace, err);
 }

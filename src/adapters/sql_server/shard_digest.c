@@ -11,12 +11,7 @@
 #include "adapters/sql_server/shard_private.h"
 #include "shards/rows.h"
 
-enum { PIECE_ROWS = 500000, ARENA_BYTES = 16 * 1024 };
-
-struct summing {
-    struct dr_shard_sum *sum;
-    bool is_pg;
-};
+enum { PIECE_ROWS = 500000 };
 
 /* The last 64 bits of a decimal number of any length. */
 static uint64_t parse_wrapped(const char *text, size_t bytes)
@@ -36,25 +31,11 @@ uint64_t sql_shard_hash_of(const struct dr_value *v)
                                   : 0;
 }
 
-static enum dr_code take_sum(void *arg, const struct dr_value *v, uint32_t count,
-                             struct dr_err *err)
-{
-    const struct summing *x = arg;
-    struct dr_shard_sum *s = x->sum;
-    if (count != 2) {
-        return DR_OK;
-    }
-    uint64_t hash = sql_shard_hash_of(&v[1]);
-    s->rows += (uint64_t)sql_store_int(&v[0]);
-    s->hash = x->is_pg ? s->hash + hash : s->hash ^ hash;
-    return DR_OK;
-}
-
 /* A row of PostgreSQL as text tells NULL from '' and floats exactly. */
-void sql_shard_add_row_hash(struct dr_str *to, const struct sql_store *s,
-                            const struct sql_shard_table *t)
+void sql_shard_add_row_hash(struct dr_sql_script *x, const struct sql_shard_table *t)
 {
-    if (s->is_pg) {
+    struct dr_str *to = &x->text;
+    if (x->is_pg) {
         dr_str_add(to, "pg_catalog.hashtextextended((t.*)::text COLLATE \"C\", 0)");
         return;
     }
@@ -65,27 +46,26 @@ void sql_shard_add_row_hash(struct dr_str *to, const struct sql_store *s,
     dr_str_add(to, ")), 16), 16, 10) AS UNSIGNED)");
 }
 
-static void add_hashes(struct dr_str *to, const struct sql_store *s,
-                       const struct sql_shard_table *t, bool is_hashed)
+enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                             bool is_hashed, const struct sql_shard_range *range,
+                             struct dr_shard_sum *sum)
 {
-    dr_str_add(to, s->is_pg ? "SELECT count(*), sum(" : "SELECT COUNT(*), BIT_XOR(");
+    dr_str_add(&x->text, x->is_pg ? "SELECT count(*), sum(" : "SELECT COUNT(*), BIT_XOR(");
     if (is_hashed) {
-        dr_str_add(to, "pg_catalog.hash_record_extended(t.*, 0)");
+        dr_str_add(&x->text, "pg_catalog.hash_record_extended(t.*, 0)");
     } else {
-        sql_shard_add_row_hash(to, s, t);
+        sql_shard_add_row_hash(x, t);
     }
-    dr_str_addf(to, s->is_pg ? ")::text FROM ONLY %s t" : ") FROM %s FORCE INDEX (PRIMARY)",
+    dr_str_addf(&x->text, x->is_pg ? ")::text FROM ONLY %s t" : ") FROM %s FORCE INDEX (PRIMARY)",
                 t->quoted);
-}
-
-enum dr_code shard_sum_range(struct sql_store *s, const struct sql_shard_table *t, bool is_hashed,
-                             const struct sql_shard_range *range, struct dr_shard_sum *sum,
-                             struct dr_err *err)
-{
-    DR_AUTO(str) struct dr_str sql = {0};
-    add_hashes(&sql, s, t, is_hashed);
-    DR_TRY(sql_shard_add_range(&sql, s, t, range, err));
-    return sql_shard_rows(s->db, take_sum, &(struct summing){sum, s->is_pg}, err, "%s", sql.data);
+    sql_shard_add_range(x, t, range);
+    const struct dr_sql_rows rows = dr_sql_send_rows(x);
+    for (size_t i = 0; i < rows.count; i++) {
+        const uint64_t hash = sql_shard_hash_of(&rows.at[i][1].value);
+        sum->rows += (uint64_t)rows.at[i][0].number;
+        sum->hash = x->is_pg ? sum->hash + hash : sum->hash ^ hash;
+    }
+    return x->rc;
 }
 
 enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct dr_shard_digest *out,
@@ -96,20 +76,16 @@ enum dr_code sql_shard_digest(void *impl, const struct dr_shard_id *id, struct d
     struct sql_shard_table t;
     struct dr_shard_sum sum = {0};
     struct sql_shard_range piece = {.has_upto = true};
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    DR_TRY(sql_shard_need(s, id, SQL_SHARD, false, a, &shard, err));
-    DR_TRY(sql_shard_table_load(s, id->name, a, &t, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && piece.has_upto) {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_TRY(sql_shard_need(&x, id, SQL_SHARD, false, &shard));
+    DR_TRY(sql_shard_table_load(&x, id->name, &t));
+    while (piece.has_upto) {
         piece.has_upto = false;
-        rc = shard_narrow_range(s, &t, PIECE_ROWS, &piece, err);
-        if (rc == DR_OK) {
-            rc = shard_sum_range(s, &t, false, &piece, &sum, err);
-        }
+        DR_TRY(shard_narrow_range(&x, &t, PIECE_ROWS, &piece));
+        DR_TRY(shard_sum_range(&x, &t, false, &piece, &sum));
         memcpy(piece.after, piece.upto, sizeof piece.after);
         piece.has_after = piece.has_upto;
     }
-    DR_TRY(rc);
     out->rows = sum.rows;
     (void)snprintf(out->text, sizeof out->text, "%016llx%016llx", (unsigned long long)sum.rows,
                    (unsigned long long)sum.hash);
@@ -124,7 +100,7 @@ struct side {
     const struct dr_shard_id *id;
     const struct sql_shard_range *at;
     uint64_t rows_max;
-    struct dr_arena *arena;
+    struct dr_sql_script sql;
     struct sql_shard_thing shard;
     struct sql_shard_table table;
     struct dr_shard_sum sum;
@@ -132,7 +108,6 @@ struct side {
     bool is_over;   /* more than rows_max */
     bool has_thread;
     pthread_t thread;
-    enum dr_code rc;
     struct dr_err err;
 };
 
@@ -144,38 +119,34 @@ struct comparing {
 };
 
 /* Checks whether a target has more rows than the source, without counting all of them. */
-static enum dr_code count_range(struct side *x)
+static bool has_more_rows(struct side *x)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    int64_t rows = 0;
-    dr_str_addf(&sql, "SELECT COUNT(*) FROM (SELECT 1 FROM %s%s%s", x->s->is_pg ? "ONLY " : "",
-                x->table.quoted, x->s->is_pg ? "" : " FORCE INDEX (PRIMARY)");
-    enum dr_code rc = sql_shard_add_range(&sql, x->s, &x->table, x->at, &x->err);
-    dr_str_addf(&sql, " LIMIT %" PRIu64 ") x", x->rows_max + 1);
-    if (rc == DR_OK) {
-        rc = sql_shard_number(x->s->db, &rows, &x->err, "%s", sql.data);
-    }
-    x->is_over = (uint64_t)rows > x->rows_max;
-    return rc;
+    const struct dr_sql_syntax *syntax = x->sql.syntax;
+    dr_str_addf(&x->sql.text, "SELECT COUNT(*) FROM (SELECT 1 FROM %s%s%s", syntax->only,
+                x->table.quoted, syntax->force_primary);
+    sql_shard_add_range(&x->sql, &x->table, x->at);
+    return dr_sql_count(&x->sql, " LIMIT %" PRIu64 ") x", x->rows_max + 1) > x->rows_max;
 }
 
 static enum dr_code load_side(struct side *x)
 {
-    x->arena = dr_arena_create(ARENA_BYTES);
-    DR_TRY(sql_shard_need(x->s, x->id, SQL_SHARD, false, x->arena, &x->shard, &x->err));
-    return sql_shard_table_load(x->s, x->id->name, x->arena, &x->table, &x->err);
+    x->sql = dr_sql_script(x->s->db, NULL, &x->err);
+    DR_TRY(sql_shard_need(&x->sql, x->id, SQL_SHARD, false, &x->shard));
+    return sql_shard_table_load(&x->sql, x->id->name, &x->table);
 }
 
 static enum dr_code sum_side(struct side *x)
 {
-    return shard_sum_range(x->s, &x->table, x->is_hashed, x->at, &x->sum, &x->err);
+    return shard_sum_range(&x->sql, &x->table, x->is_hashed, x->at, &x->sum);
 }
 
 static void *target_main(void *arg)
 {
     struct side *x = arg;
-    x->rc = x->rc == DR_OK ? count_range(x) : x->rc;
-    x->rc = x->rc == DR_OK && !x->is_over ? sum_side(x) : x->rc;
+    x->is_over = dr_sql_ok(&x->sql) && has_more_rows(x);
+    if (dr_sql_ok(&x->sql) && !x->is_over) {
+        sum_side(x);
+    }
     return NULL;
 }
 
@@ -183,7 +154,7 @@ static void load_targets(struct comparing *c)
 {
     bool is_hashed = c->source.table.is_hashed;
     for (uint32_t i = 0; i < c->target_count; i++) {
-        c->target[i].rc = load_side(&c->target[i]);
+        load_side(&c->target[i]);
         is_hashed = is_hashed && c->target[i].table.is_hashed;
     }
     c->source.is_hashed = is_hashed;
@@ -199,7 +170,7 @@ static void sum_all(struct comparing *c)
         struct side *x = &c->target[i];
         x->has_thread = pthread_create(&x->thread, NULL, target_main, x) == 0;
     }
-    c->source.rc = sum_side(&c->source);
+    sum_side(&c->source);
     for (uint32_t i = 0; i < c->target_count; i++) {
         struct side *x = &c->target[i];
         if (x->has_thread) {
@@ -213,8 +184,8 @@ static void sum_all(struct comparing *c)
 static enum dr_code judge_target(const struct comparing *c, struct side *x, bool *same,
                                  struct dr_err *err)
 {
-    if (x->rc != DR_OK) {
-        return dr_fail(err, x->rc, "target: %s", x->err.msg);
+    if (!dr_sql_ok(&x->sql)) {
+        return dr_fail(err, x->sql.rc, "target: %s", x->err.msg);
     }
     if (strcmp(x->shard.made_of, c->source.shard.made_of) != 0 ||
         x->table.key_count != c->source.table.key_count) {
@@ -226,7 +197,7 @@ static enum dr_code judge_target(const struct comparing *c, struct side *x, bool
     return DR_OK;
 }
 
-static struct dr_str print_key(char *const *part, uint32_t count)
+static struct dr_str print_key(const char *const *part, uint32_t count)
 {
     struct dr_str text;
     dr_str_init(&text);
@@ -239,27 +210,20 @@ static struct dr_str print_key(char *const *part, uint32_t count)
 
 /* The range of the next rows, and what all sides have in it. */
 static enum dr_code sum_next(struct comparing *c, const struct dr_budget *budget,
-                             const struct dr_cursor *cursor, struct dr_err *err)
+                             const struct dr_cursor *cursor)
 {
     struct side *x = &c->source;
     struct sql_shard_range *at = &c->at;
     uint64_t rows_max = sql_shard_plan_rows(x->s, x->id, budget);
-    enum dr_code rc = load_side(x);
-    if (rc == DR_OK) {
-        rc = sql_shard_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err);
-    }
-    if (rc == DR_OK) {
-        rc = shard_narrow_range(x->s, &x->table, rows_max, at, &x->err);
-    }
+    DR_TRY(load_side(x));
+    DR_TRY(sql_shard_cursor_read(cursor, &x->table, at->after, &at->has_after, &x->err));
+    DR_TRY(shard_narrow_range(&x->sql, &x->table, rows_max, at));
     for (uint32_t i = 0; i < c->target_count; i++) {
         c->target[i].rows_max = rows_max;
     }
-    if (rc == DR_OK) {
-        load_targets(c);
-        sum_all(c);
-        rc = x->rc;
-    }
-    return rc == DR_OK ? rc : dr_fail(err, rc, "%s", x->err.msg);
+    load_targets(c);
+    sum_all(c);
+    return x->sql.rc;
 }
 
 static enum dr_code find_logged(const struct comparing *c, bool *out, struct dr_err *err)
@@ -271,42 +235,50 @@ static enum dr_code find_logged(const struct comparing *c, bool *out, struct dr_
     return sql_shard_is_logged(node, c->target_count + 1, c->source.id, &c->at, out, err);
 }
 
+static enum dr_code compare_next(struct comparing *c, const struct dr_budget *budget,
+                                 struct dr_cursor *cursor, struct dr_shard_compared *out,
+                                 struct dr_err *err)
+{
+    const struct sql_shard_table *t = &c->source.table;
+    bool is_same = true;
+    bool is_logged = false;
+    const enum dr_code rc = sum_next(c, budget, cursor);
+    if (rc != DR_OK) {
+        return dr_fail(err, rc, "%s", c->source.err.msg);
+    }
+    for (uint32_t i = 0; i < c->target_count; i++) {
+        DR_TRY(judge_target(c, &c->target[i], &is_same, err));
+    }
+    if (!is_same && c->source.sum.rows <= DR_SHARD_ROWS_MAX) {
+        DR_TRY(find_logged(c, &is_logged, err));
+    }
+    *out = (struct dr_shard_compared){.rows = c->source.sum.rows,
+                                      .is_different = !is_same,
+                                      .is_logged = is_logged,
+                                      .is_end = !c->at.has_upto};
+    struct dr_str after = print_key(c->at.after, c->at.has_after ? t->key_count : 0);
+    struct dr_str upto = print_key(c->at.upto, c->at.has_upto ? t->key_count : 0);
+    dr_shard_name_range(&after, &upto, out);
+    return (is_same || is_logged) && c->at.has_upto
+               ? sql_shard_cursor_write(t, c->at.upto, cursor, err)
+               : DR_OK;
+}
+
 enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t target_count,
                                const struct dr_shard_id *id, const struct dr_budget *budget,
                                struct dr_cursor *cursor, struct dr_shard_compared *out,
                                struct dr_err *err)
 {
-    bool is_same = true;
-    bool is_logged = false;
     DR_AUTO(free) struct comparing *c = dr_calloc(1, sizeof *c);
     c->target_count = target_count;
     c->source = (struct side){.s = source, .id = id, .at = &c->at};
     for (uint32_t i = 0; i < target_count; i++) {
         c->target[i] = (struct side){.s = target[i], .id = id, .at = &c->at};
     }
-    const struct sql_shard_table *t = &c->source.table;
-    enum dr_code rc = sum_next(c, budget, cursor, err);
-    for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
-        rc = judge_target(c, &c->target[i], &is_same, err);
-    }
-    if (rc == DR_OK && !is_same && c->source.sum.rows <= DR_SHARD_ROWS_MAX) {
-        rc = find_logged(c, &is_logged, err);
-    }
-    if (rc == DR_OK) {
-        *out = (struct dr_shard_compared){.rows = c->source.sum.rows,
-                                          .is_different = !is_same,
-                                          .is_logged = is_logged,
-                                          .is_end = !c->at.has_upto};
-        struct dr_str after = print_key(c->at.after, c->at.has_after ? t->key_count : 0);
-        struct dr_str upto = print_key(c->at.upto, c->at.has_upto ? t->key_count : 0);
-        dr_shard_name_range(&after, &upto, out);
-    }
-    if (rc == DR_OK && (is_same || is_logged) && c->at.has_upto) {
-        rc = sql_shard_cursor_write(t, c->at.upto, cursor, err);
-    }
+    const enum dr_code rc = compare_next(c, budget, cursor, out, err);
     for (uint32_t i = 0; i < target_count; i++) {
-        dr_arena_destroy(c->target[i].arena);
+        dr_sql_script_fini(&c->target[i].sql);
     }
-    dr_arena_destroy(c->source.arena);
+    dr_sql_script_fini(&c->source.sql);
     return rc;
 }

@@ -12,85 +12,74 @@ enum { TIDY_SHARE = 4 };
     "EVENT_OBJECT_TABLE = '%s' AND LEFT(TRIGGER_NAME, 8) = 'drover_f' AND "                        \
     "(INSTR(ACTION_STATEMENT, '" SQL_SHARD_FENCES "') > 0) = %d"
 
-enum dr_code sql_shard_fence_is_lifted(struct sql_store *s, const char *table, bool *out,
-                                       struct dr_err *err)
+bool sql_shard_fence_is_lifted(struct dr_sql_script *x, const char *table)
 {
-    int64_t obeying = 0;
-    int64_t lifted = 0;
-    enum dr_code rc = sql_shard_number(s->db, &obeying, err, OBEYING_TRIGGERS, table, true);
-    if (rc == DR_OK && obeying > 0) {
-        rc =
-            sql_shard_number(s->db, &lifted, err,
-                             "SELECT is_lifted FROM " SQL_SHARD_FENCES " WHERE name = '%s'", table);
-    }
-    *out = lifted != 0;
-    return rc;
+    return dr_sql_number(x, OBEYING_TRIGGERS, table, true) > 0 &&
+           dr_sql_number(x, "SELECT is_lifted FROM " SQL_SHARD_FENCES " WHERE name = '%s'",
+                         table) != 0;
 }
 
-static enum dr_code set_lifted(struct sql_store *s, const char *table, bool is_lifted,
-                               uint32_t wait_ms, struct dr_err *err)
+static enum dr_code set_lifted(struct dr_sql_script *x, const char *table, bool is_lifted,
+                               uint32_t wait_ms)
 {
-    int64_t exists = 0;
-    DR_TRY(sql_shard_number(s->db, &exists, err,
-                            "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
-                            "DATABASE() AND TABLE_NAME = '" SQL_SHARD_FENCES "'"));
+    const int64_t exists =
+        dr_sql_number(x, "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = "
+                         "DATABASE() AND TABLE_NAME = '" SQL_SHARD_FENCES "'");
     if (exists == 0) {
-        DR_TRY(sql_shard_exec(
-            s->db, NULL, err,
-            "CREATE TABLE IF NOT EXISTS " SQL_SHARD_FENCES
-            " (name VARBINARY(64) PRIMARY KEY, is_lifted BOOL NOT NULL) ENGINE=InnoDB"));
+        DR_TRY(dr_sql_exec(
+            x, "CREATE TABLE IF NOT EXISTS " SQL_SHARD_FENCES
+               " (name VARBINARY(64) PRIMARY KEY, is_lifted BOOL NOT NULL) ENGINE=InnoDB"));
     }
-    return sql_shard_exec_within(s, wait_ms, err,
-                                 "INSERT INTO " SQL_SHARD_FENCES
-                                 " VALUES ('%s', %d) ON DUPLICATE KEY UPDATE is_lifted = %d",
-                                 table, is_lifted, is_lifted);
+    return sql_shard_exec_within(
+        x, wait_ms,
+        dr_sql_format(x,
+                      "INSERT INTO " SQL_SHARD_FENCES
+                      " VALUES ('%s', %d) ON DUPLICATE KEY UPDATE is_lifted = %d",
+                      table, is_lifted, is_lifted));
 }
 
-static enum dr_code raise_fence(struct sql_store *s, const struct dr_shard_id *id, uint32_t wait_ms,
-                                struct dr_err *err)
+static enum dr_code raise_fence(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                uint32_t wait_ms)
 {
-    bool is_all = false;
-    bool is_some = false;
-    DR_TRY(set_lifted(s, id->name, false, wait_ms, err));
-    DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err));
-    if (is_all) {
-        return DR_OK;
+    DR_TRY(set_lifted(x, id->name, false, wait_ms));
+    if (sql_shard_find_triggers(x, id->name, SQL_SHARD_FENCE) == SQL_SHARD_ALL) {
+        return x->rc;
     }
-    return sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, true, NULL, wait_ms, err);
+    return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, true, NULL, wait_ms);
 }
 
-static enum dr_code lift_fence(struct sql_store *s, const struct dr_shard_id *id, uint32_t wait_ms,
-                               struct dr_err *err)
+static enum dr_code lift_fence(struct dr_sql_script *x, const struct dr_shard_id *id,
+                               uint32_t wait_ms)
 {
-    int64_t legacy = 0; /* triggers of version 0.1 do not read the row */
-    DR_TRY(sql_shard_number(s->db, &legacy, err, OBEYING_TRIGGERS, id->name, false));
+    /* Triggers of version 0.1 do not read the row. */
+    const int64_t legacy = dr_sql_number(x, OBEYING_TRIGGERS, id->name, false);
     if (legacy > 0) {
-        return sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, false, NULL, wait_ms, err);
+        return sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, NULL, wait_ms);
     }
-    DR_TRY(set_lifted(s, id->name, true, wait_ms, err));
-    enum dr_code rc = sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, false, NULL,
-                                            sql_shard_lock_ms(id) / TIDY_SHARE, err);
-    return rc == DR_BUSY ? DR_OK : rc;
+    DR_TRY(set_lifted(x, id->name, true, wait_ms));
+    sql_shard_trigger_set(x, id, id->name, SQL_SHARD_FENCE, false, NULL,
+                          sql_shard_lock_ms(id) / TIDY_SHARE);
+    dr_sql_forgive(x, DR_BUSY);
+    return x->rc;
 }
 
-enum dr_code sql_shard_fence_mariadb(struct sql_store *s, const struct dr_shard_id *id, bool is_on,
-                                     uint32_t wait_ms, struct dr_err *err)
+enum dr_code sql_shard_fence_mariadb(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                     bool is_on, uint32_t wait_ms)
 {
-    return is_on ? raise_fence(s, id, wait_ms, err) : lift_fence(s, id, wait_ms, err);
+    return is_on ? raise_fence(x, id, wait_ms) : lift_fence(x, id, wait_ms);
 }
 
 /* Changing triggers is quick on PostgreSQL. Here it takes several writes to disk. */
 enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct sql_store *s = impl;
-    bool is_all = false;
-    bool is_some = false;
     if (s->is_pg) {
         return sql_shard_fence(s, id, false, sql_shard_lock_ms(id), err);
     }
-    DR_TRY(set_lifted(s, id->name, true, sql_shard_lock_ms(id), err));
-    DR_TRY(sql_shard_trigger_look(s, id->name, SQL_SHARD_FENCE, &is_all, &is_some, err));
-    return !is_some ? sql_shard_trigger_set(s, id, id->name, SQL_SHARD_FENCE, true, NULL,
-                                            sql_shard_lock_ms(id), err)
-                    : DR_OK;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    DR_TRY(set_lifted(&x, id->name, true, sql_shard_lock_ms(id)));
+    if (sql_shard_find_triggers(&x, id->name, SQL_SHARD_FENCE) == SQL_SHARD_NONE) {
+        sql_shard_trigger_set(&x, id, id->name, SQL_SHARD_FENCE, true, NULL, sql_shard_lock_ms(id));
+    }
+    return x.rc;
 }

@@ -12,65 +12,46 @@ enum { ROUNDS_MAX = 40, LEFT_EXACT_MAX = 100000, ENTRIES_MAX = 50000 };
 
 /* PostgreSQL moves the entries to a temporary table, in a transaction that commits after the
  * targets. Entries have no ids, because a sequence would change the writers' lastval(). */
-static enum dr_code take_postgres(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
+static enum dr_code take_postgres(struct dr_sql_script *x, struct shard_entries *e,
+                                  uint64_t entries_max)
 {
-    struct dr_sqldb *db = x->m->source->db;
-    const char *name = x->m->id->name;
-    int64_t truncates = 0;
-    enum dr_code rc =
-        sql_shard_exec(db, NULL, err,
-                       "CREATE TEMPORARY TABLE \"" SQL_SHARD_TAKEN "%s\" ON COMMIT DROP AS SELECT "
-                       "drover_kind, %s FROM %s LIMIT 0",
-                       name, x->m->table.keys, x->log);
-    if (rc == DR_OK) {
-        rc = sql_shard_exec(
-            db, &x->entries, err,
-            "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
-            "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
-            "pg_temp.\"" SQL_SHARD_TAKEN "%s\" SELECT * FROM gone",
-            x->log, x->log, (unsigned long long)entries_max, x->m->table.keys, name);
-    }
-    if (rc == DR_OK && x->entries > 0) {
-        rc = sql_shard_number(
-            db, &truncates, err,
-            "SELECT count(*) FROM pg_temp.\"" SQL_SHARD_TAKEN "%s\" WHERE drover_kind = 't'", name);
-    }
-    if (rc == DR_OK && x->entries > 0) {
-        rc = sql_shard_exec(db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_TAKEN "%s\"", name);
-    }
-    x->is_truncated = truncates > 0;
-    return rc;
+    const char *name = e->m->id->name;
+    dr_sql_exec(x,
+                "CREATE TEMPORARY TABLE \"" SQL_SHARD_TAKEN "%s\" ON COMMIT DROP AS SELECT "
+                "drover_kind, %s FROM %s LIMIT 0",
+                name, e->m->table.keys, e->log);
+    dr_sql_exec(x,
+                "WITH gone AS (DELETE FROM %s WHERE ctid = ANY (ARRAY(SELECT ctid FROM %s "
+                "ORDER BY drover_at LIMIT %llu)) RETURNING drover_kind, %s) INSERT INTO "
+                "pg_temp.\"" SQL_SHARD_TAKEN "%s\" SELECT * FROM gone",
+                e->log, e->log, (unsigned long long)entries_max, e->m->table.keys, name);
+    e->entries = x->count;
+    e->is_truncated =
+        e->entries > 0 && dr_sql_number(x,
+                                        "SELECT count(*) FROM pg_temp.\"" SQL_SHARD_TAKEN
+                                        "%s\" WHERE drover_kind = 't'",
+                                        name) > 0;
+    return e->entries > 0 ? dr_sql_exec(x, "ANALYZE pg_temp.\"" SQL_SHARD_TAKEN "%s\"", name)
+                          : x->rc;
 }
 
-static enum dr_code take_id(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
+static enum dr_code take_mariadb(struct dr_sql_script *x, struct shard_entries *e,
+                                 uint64_t entries_max)
 {
-    struct shard_entries *x = arg;
-    if (count != 1) {
-        return DR_OK;
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, "SELECT drover_id FROM %s ORDER BY drover_id LIMIT %llu", e->log,
+                     (unsigned long long)entries_max);
+    dr_str_clear(&e->ids);
+    for (e->entries = 0; e->entries < rows.count; e->entries++) {
+        dr_str_addf(&e->ids, "%s%s", e->entries > 0 ? "," : "", rows.at[e->entries][0].text);
     }
-    if (v[0].type == DR_V_INT) {
-        dr_str_addf(&x->ids, "%s%lld", x->entries > 0 ? "," : "", (long long)v[0].i);
-    } else {
-        dr_str_addf(&x->ids, "%s%.*s", x->entries > 0 ? "," : "", (int)v[0].len,
-                    (const char *)v[0].data);
-    }
-    x->entries++;
-    return DR_OK;
-}
-
-static enum dr_code take_mariadb(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
-{
-    dr_str_clear(&x->ids);
-    x->entries = 0;
-    return sql_shard_rows(x->m->source->db, take_id, x, err,
-                          "SELECT drover_id FROM %s ORDER BY drover_id LIMIT %llu", x->log,
-                          (unsigned long long)entries_max);
+    return x->rc;
 }
 
 enum dr_code shard_entries_take(struct shard_entries *x, uint64_t entries_max, struct dr_err *err)
 {
-    return x->m->source->is_pg ? take_postgres(x, entries_max, err)
-                               : take_mariadb(x, entries_max, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    return sql.is_pg ? take_postgres(&sql, x, entries_max) : take_mariadb(&sql, x, entries_max);
 }
 
 enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *err)
@@ -78,20 +59,18 @@ enum dr_code shard_entries_forget(const struct shard_entries *x, struct dr_err *
     if (x->m->source->is_pg || x->entries == 0) {
         return DR_OK;
     }
-    return sql_shard_exec(
-        x->m->source->db, NULL, err,
-        "DELETE drover_l FROM %s AS drover_l FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)", x->log,
-        dr_str_text(&x->ids));
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    return dr_sql_exec(
+        &sql, "DELETE drover_l FROM %s AS drover_l FORCE INDEX (PRIMARY) WHERE drover_id IN (%s)",
+        x->log, dr_str_text(&x->ids));
 }
 
 enum dr_code shard_entries_left(const struct shard_entries *x, uint64_t *out, struct dr_err *err)
 {
-    int64_t left = 0;
-    enum dr_code rc = sql_shard_number(x->m->source->db, &left, err,
-                                       "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log,
-                                       LEFT_EXACT_MAX);
-    *out = (uint64_t)left;
-    return rc;
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->m->source->db, NULL, err);
+    *out = dr_sql_count(&sql, "SELECT COUNT(*) FROM (SELECT 1 FROM %s LIMIT %d) x", x->log,
+                        LEFT_EXACT_MAX);
+    return sql.rc;
 }
 
 /* Appends "(distinct keys) k". Aliases keep these columns apart from the table's, where an equal
@@ -133,18 +112,17 @@ void shard_entries_add_rows(struct dr_str *to, const struct shard_entries *x)
 static enum dr_code make_keys_table(struct sql_shard_move *m, struct sql_store *to,
                                     struct dr_err *err)
 {
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
     DR_AUTO(str) struct dr_str keys = {0};
     sql_shard_add_definitions(&keys, &m->table);
     if (!to->is_pg) {
-        DR_TRY(sql_shard_exec(to->db, NULL, err,
-                              "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"",
-                              m->id->name));
+        DR_TRY(dr_sql_exec(&x, "DROP TEMPORARY TABLE IF EXISTS \"" SQL_SHARD_KEYS "%s\"",
+                           m->id->name));
     }
-    return sql_shard_exec(
-        to->db, NULL, err, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
-        keys.data,
-        to->is_pg ? ") ON COMMIT DROP"
-                  : ", drover_n BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB");
+    return dr_sql_exec(&x, "CREATE TEMPORARY TABLE \"" SQL_SHARD_KEYS "%s\" (%s%s", m->id->name,
+                       keys.data,
+                       to->is_pg ? ") ON COMMIT DROP"
+                                 : ", drover_n BIGINT AUTO_INCREMENT PRIMARY KEY) ENGINE=InnoDB");
 }
 
 static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
@@ -153,11 +131,10 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
     const char *into[DR_SHARD_TARGETS_MAX];
     DR_AUTO(str) struct dr_str select = {0};
     struct dr_sqldb_piped piped = {0};
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
+    for (uint32_t i = 0; i < m->target_count; i++) {
         into[i] = dr_arena_printf(m->arena, "%s\"" SQL_SHARD_KEYS "%s\"",
                                   m->source->is_pg ? "pg_temp." : "", m->id->name);
-        rc = make_keys_table(m, m->target[i], err);
+        DR_TRY(make_keys_table(m, m->target[i], err));
     }
     dr_str_add(&select, "SELECT ");
     for (uint32_t i = 0; i < m->table.key_count; i++) {
@@ -165,31 +142,30 @@ static enum dr_code send_keys(struct shard_entries *x, struct dr_err *err)
     }
     dr_str_add(&select, " FROM ");
     shard_entries_add_keys(&select, x, false);
-    DR_TRY(rc);
     return sql_shard_pipe(m, select.data, m->table.keys, into, UINT64_MAX, &piped, err);
 }
 
 /* Deletes the target's rows with these keys. MariaDB is forced to use the index, because a scan
  * would wait for unrelated locks. */
-static enum dr_code clear_target(struct shard_entries *x, struct sql_store *to, struct dr_err *err)
+static enum dr_code clear_target(struct sql_shard_move *m, struct sql_store *to, bool is_truncated,
+                                 struct dr_err *err)
 {
-    struct sql_shard_move *m = x->m;
     DR_AUTO(str) struct dr_str join = {0};
-    char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    if (x->is_truncated) {
-        DR_TRY(sql_shard_exec(to->db, NULL, err, "DELETE FROM %s", place));
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *place = sql_shard_place(&x, "", m->id->name);
+    if (is_truncated) {
+        DR_TRY(dr_sql_exec(&x, "DELETE FROM %s", place));
     }
     if (to->is_pg) {
-        DR_TRY(sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_KEYS "%s\"",
-                              m->id->name));
+        DR_TRY(dr_sql_exec(&x, "ANALYZE pg_temp.\"" SQL_SHARD_KEYS "%s\"", m->id->name));
         return sql_shard_stage_make(m, to, err);
     }
     sql_shard_add_join(&join, &m->table, "t", "k");
-    return sql_shard_exec(to->db, NULL, err,
-                          "DELETE t FROM \"" SQL_SHARD_KEYS
-                          "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
-                          "ON %s",
-                          m->id->name, place, join.data);
+    return dr_sql_exec(&x,
+                       "DELETE t FROM \"" SQL_SHARD_KEYS
+                       "%s\" k STRAIGHT_JOIN %s t FORCE INDEX (PRIMARY) "
+                       "ON %s",
+                       m->id->name, place, join.data);
 }
 
 static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
@@ -197,16 +173,14 @@ static enum dr_code send_rows(struct shard_entries *x, struct dr_err *err)
     struct sql_shard_move *m = x->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     DR_AUTO(str) struct dr_str select = {0};
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < m->target_count; i++) {
-        into[i] = m->source->is_pg
-                      ? dr_arena_printf(m->arena, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name)
-                      : sql_shard_place(m->target[i], m->arena, "", m->id->name);
-        rc = clear_target(x, m->target[i], err);
+    for (uint32_t i = 0; i < m->target_count; i++) {
+        DR_AUTO(script) struct dr_sql_script to = sql_shard_script(m, m->target[i], err);
+        into[i] = to.is_pg ? dr_sql_format(&to, "pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name)
+                           : sql_shard_place(&to, "", m->id->name);
+        DR_TRY(clear_target(m, m->target[i], x->is_truncated, err));
     }
     dr_str_addf(&select, "SELECT %s FROM ", m->table.select);
     shard_entries_add_rows(&select, x);
-    DR_TRY(rc);
     DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, x->bytes_max, &x->piped, err));
     for (uint32_t i = 0; !x->piped.is_over && m->source->is_pg && i < m->target_count; i++) {
         DR_TRY(sql_shard_stage_apply(m, m->target[i], false, err));
@@ -249,9 +223,8 @@ static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget
     uint64_t entries_max = budget->items_max < ENTRIES_MAX ? budget->items_max : ENTRIES_MAX;
     entries_max = entries_max == 0 ? 1 : entries_max;
     for (int round = 0; round < ROUNDS_MAX; round++) {
-        enum dr_code rc = round == 0 ? DR_OK : sql_shard_move_again(x->m, err);
+        DR_TRY(round == 0 ? DR_OK : sql_shard_move_again(x->m, err));
         x->bytes_max = entries_max == 1 ? UINT64_MAX : budget->bytes_max;
-        DR_TRY(rc);
         DR_TRY(take_and_send(x, entries_max, err));
         if (!x->piped.is_over) {
             return finish(x, x->entries < entries_max, err);
@@ -261,29 +234,28 @@ static enum dr_code follow_batch(struct shard_entries *x, const struct dr_budget
     return dr_fail(err, DR_BUSY, "the batch does not come to its end; again later");
 }
 
+static enum dr_code follow_log(struct shard_entries *x, const struct dr_budget *budget,
+                               uint64_t *left_out, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = sql_shard_script(x->m, x->m->source, err);
+    struct sql_shard_thing log;
+    DR_TRY(sql_shard_need(&sql, x->m->id, SQL_SHARD_LOGGED, false, &log));
+    x->log = log.quoted;
+    DR_TRY(follow_batch(x, budget, err));
+    return shard_entries_left(x, left_out, err);
+}
+
 enum dr_code sql_shard_follow(void *source, void *const *target, uint32_t target_count,
                               const struct dr_shard_id *id, const struct dr_budget *budget,
                               uint64_t *applied_out, uint64_t *left_out, struct dr_err *err)
 {
-    struct sql_store *s = source;
     struct sql_shard_move m;
-    struct sql_shard_thing log;
     struct shard_entries x = {.m = &m};
-    dr_str_init(&x.ids);
     enum dr_code rc = sql_shard_move_begin(&m, source, target, target_count, id, false, err);
     if (rc == DR_OK) {
-        rc = sql_shard_need(s, id, SQL_SHARD_LOGGED, false, m.arena, &log, err);
+        rc = follow_log(&x, budget, left_out, err);
     }
-    x.log = rc == DR_OK ? log.quoted : "";
-    if (rc == DR_OK) {
-        rc = follow_batch(&x, budget, err);
-    }
-    if (rc == DR_OK) {
-        rc = shard_entries_left(&x, left_out, err);
-    }
-    if (rc == DR_OK) {
-        *applied_out = x.entries;
-    }
+    *applied_out = rc == DR_OK ? x.entries : 0;
     dr_str_fini(&x.ids);
     sql_shard_move_end(&m);
     return rc;

@@ -52,30 +52,27 @@ static void add_key_texts(struct dr_str *to, const struct sql_shard_table *t)
     }
 }
 
-enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table *t, const char *log,
-                              const struct sql_shard_range *range, uint64_t rows_max,
-                              struct dr_shard_rows *out, struct dr_err *err)
+enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                              const char *log, const struct sql_shard_range *range,
+                              uint64_t rows_max, struct dr_shard_rows *out)
 {
-    struct taker x = {.rows = out, .key_count = t->key_count};
-    DR_AUTO(str) struct dr_str sql = {0};
-    dr_str_add(&sql, log == NULL ? "SELECT " : "SELECT DISTINCT ");
-    add_key_texts(&sql, t);
+    struct taker taker = {.rows = out, .key_count = t->key_count};
+    dr_str_add(&x->text, log == NULL ? "SELECT " : "SELECT DISTINCT ");
+    add_key_texts(&x->text, t);
     if (log == NULL) {
-        sql_shard_add_row_hash(&sql, s, t);
-        dr_str_addf(&sql, s->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)",
+        sql_shard_add_row_hash(x, t);
+        dr_str_addf(&x->text, x->is_pg ? " FROM ONLY %s t" : " FROM %s FORCE INDEX (PRIMARY)",
                     t->quoted);
     } else {
-        dr_str_addf(&sql, "0 FROM %s", log);
+        dr_str_addf(&x->text, "0 FROM %s", log);
     }
-    enum dr_code rc = sql_shard_add_range(&sql, s, t, range, err);
-    if (log != NULL && s->is_pg && (range->has_after || range->has_upto)) {
-        dr_str_add(&sql, " OR drover_kind = 't'");
+    sql_shard_add_range(x, t, range);
+    if (log != NULL && x->is_pg && (range->has_after || range->has_upto)) {
+        dr_str_add(&x->text, " OR drover_kind = 't'");
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_rows(s->db, take_row, &x, err, "%s LIMIT %" PRIu64, sql.data, rows_max);
-    }
-    dr_str_fini(&x.key);
-    return rc;
+    dr_sql_each(x, take_row, &taker, " LIMIT %" PRIu64, rows_max);
+    dr_str_fini(&taker.key);
+    return x->rc;
 }
 
 static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,
@@ -83,13 +80,14 @@ static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *ou
 {
     const struct sides *x = arg;
     const struct sql_shard_look_at *n = &x->node[side < x->node_count ? side : 0];
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(n->s->db, NULL, err);
     struct sql_shard_thing log;
     if (side < x->node_count) {
-        return shard_list_range(n->s, n->t, NULL, x->range, DR_SHARD_ROWS_MAX + 1, out, err);
+        return shard_list_range(&sql, n->t, NULL, x->range, DR_SHARD_ROWS_MAX + 1, out);
     }
-    DR_TRY(sql_shard_look(n->s, x->id, SQL_SHARD_LOGGED, false, n->t->arena, &log, err));
+    DR_TRY(sql_shard_look(&sql, x->id, SQL_SHARD_LOGGED, false, &log));
     return log.exists && log.is_ours
-               ? shard_list_range(n->s, n->t, log.quoted, x->range, LOG_ENTRIES_MAX, out, err)
+               ? shard_list_range(&sql, n->t, log.quoted, x->range, LOG_ENTRIES_MAX, out)
                : DR_OK;
 }
 

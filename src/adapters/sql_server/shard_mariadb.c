@@ -5,123 +5,102 @@
 
 #include "adapters/sql_server/shard_private.h"
 #include "base/backoff.h"
+#include "base/words.h"
 
 #include <xxhash.h>
 
-static bool is_in(const char *type, const char *const *list, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(type, list[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-#define IS_IN(type, list) is_in(type, list, sizeof(list) / sizeof *(list))
-
-static const char *const floats[] = {"float", "double", "real"};
-static const char *const integers[] = {"tinyint", "smallint", "mediumint", "int",
-                                       "bigint",  "year",     "decimal"};
-static const char *const times[] = {"date", "time", "datetime", "timestamp"};
-static const char *const shorts[] = {"char", "varchar", "binary", "varbinary", "enum", "set"};
-static const char *const addresses[] = {"uuid", "inet6", "inet4"};
+static const char floats[] = "float double real";
+static const char integers[] = "tinyint smallint mediumint int bigint year decimal";
+static const char times[] = "date time datetime timestamp";
+static const char shorts[] = "char varchar binary varbinary enum set";
+static const char addresses[] = "uuid inet6 inet4";
 
 /* Sets how a column is read for the pipe, a digest and a cursor. A FLOAT is read as a DOUBLE, or it
  * would have only six digits. Large values are hashed separately to stay below max_allowed_packet.
  */
-static enum dr_code describe(struct sql_shard_table *t, struct sql_shard_column *c,
-                             const char *type, const char *charset, const char *collation,
-                             struct dr_err *err)
+static void describe(struct dr_arena *a, struct sql_shard_column *c, const char *type,
+                     const char *charset, const char *collation)
 {
-    struct dr_arena *a = t->arena;
     const char *q = c->quoted;
     c->select = q;
     c->kind = SQL_SHARD_HEX;
     c->before = "x'";
     c->behind = "'";
     c->key_text = dr_arena_printf(a, "HEX(%s)", q);
-    if (IS_IN(type, floats)) {
+    if (dr_is_listed(type, floats)) {
         c->select = dr_arena_printf(a, "(%s * 1e0)", q);
         c->digest = dr_arena_printf(a, "IFNULL(%s * 1e0, 'N')", q);
-    } else if (IS_IN(type, addresses)) {
+    } else if (dr_is_listed(type, addresses)) {
         c->select =
             dr_arena_printf(a, "CAST(%s AS BINARY(%d))", q, strcmp(type, "inet4") == 0 ? 4 : 16);
         c->digest = dr_arena_printf(a, "IFNULL(CAST(%s AS CHAR), 'N')", q);
-    } else if (IS_IN(type, integers) || IS_IN(type, times)) {
+    } else if (dr_is_listed(type, integers) || dr_is_listed(type, times)) {
         c->digest = dr_arena_printf(a, "IFNULL(%s, 'N')", q);
     } else if (strcmp(type, "bit") == 0) {
         c->digest = dr_arena_printf(a, "IFNULL(%s + 0, 'N')", q);
-    } else if (IS_IN(type, shorts)) {
+    } else if (dr_is_listed(type, shorts)) {
         c->digest = dr_arena_printf(a, "IFNULL(LENGTH(%s), 'N'), CAST(%s AS BINARY)", q, q);
     } else {
         c->digest = dr_arena_printf(a, "IFNULL(MD5(%s), 'N')", q);
     }
-    if (IS_IN(type, integers) || IS_IN(type, floats)) {
+    if (dr_is_listed(type, integers) || dr_is_listed(type, floats)) {
         c->kind = SQL_SHARD_PLAIN;
         c->before = c->behind = "";
         c->key_text = dr_arena_printf(a, "CAST(%s AS CHAR)", c->select);
-    } else if (IS_IN(type, times) || IS_IN(type, addresses)) {
+    } else if (dr_is_listed(type, times) || dr_is_listed(type, addresses)) {
         c->kind = SQL_SHARD_QUOTED;
         c->key_text = dr_arena_printf(a, "CAST(%s AS CHAR)", q);
     } else if (charset != NULL) {
         c->before = dr_arena_printf(a, "_%s x'", charset);
         c->behind = dr_arena_printf(a, "' COLLATE %s", collation);
     }
-    return c->select == NULL || c->before == NULL || c->behind == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
-                                struct dr_err *err)
+static void take_column(struct dr_sql_script *x, const struct dr_sql_cell *v,
+                        struct sql_shard_column *c)
 {
-    struct sql_shard_table *t = arg;
-    struct sql_shard_column *c = count < 7 ? NULL : sql_shard_new_column(t);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
-    }
-    char *type = sql_store_copy(t->arena, &v[1]);
-    char *whole = sql_store_copy(t->arena, &v[2]);
-    char *charset = v[3].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[3]);
-    char *collation = v[4].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[4]);
-    c->name = sql_store_copy(t->arena, &v[0]);
-    c->quoted = c->name == NULL ? NULL : sql_store_quote(t->arena, c->name);
-    c->is_generated = sql_store_int(&v[5]) != 0;
-    c->key_at = (uint32_t)sql_store_int(&v[6]);
-    if (type == NULL || whole == NULL || c->quoted == NULL) {
-        return dr_fail_nomem(err);
-    }
+    const char *charset = v[3].text;
+    const char *collation = v[4].text;
+    *c = (struct sql_shard_column){.name = v[0].text,
+                                   .quoted = dr_sql_name(x, v[0].text),
+                                   .key_at = (uint32_t)v[6].number,
+                                   .is_generated = v[5].number != 0};
     /* A TIMESTAMP without NULL would set itself to the current time. */
-    c->definition = charset == NULL
-                        ? dr_arena_printf(t->arena, "%s NULL", whole)
-                        : dr_arena_printf(t->arena, "%s CHARACTER SET %s COLLATE %s NULL", whole,
-                                          charset, collation);
-    return describe(t, c, type, charset, collation, err);
+    c->definition = charset == NULL ? dr_sql_format(x, "%s NULL", v[2].text)
+                                    : dr_sql_format(x, "%s CHARACTER SET %s COLLATE %s NULL",
+                                                    v[2].text, charset, collation);
+    describe(x->arena, c, v[1].text, charset, collation);
 }
 
-enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
-                                    struct sql_shard_table *t, struct dr_err *err)
+enum dr_code sql_shard_load_mariadb(struct dr_sql_script *x, const char *table,
+                                    struct sql_shard_table *t)
 {
-    const char *schema = sql_shard_literal(s, t->arena, s->info->schema);
-    const char *name = sql_shard_literal(s, t->arena, table);
-    return sql_shard_rows(
-        s->db, take_column, t, err,
-        "SELECT c.COLUMN_NAME, LOWER(c.DATA_TYPE), c.COLUMN_TYPE, "
-        "c.CHARACTER_SET_NAME, c.COLLATION_NAME, c.EXTRA LIKE '%%GENERATED%%' AND "
-        "c.EXTRA NOT LIKE '%%DEFAULT_GENERATED%%', COALESCE((SELECT i.SEQ_IN_INDEX "
-        "FROM information_schema.STATISTICS i WHERE i.TABLE_SCHEMA = %s AND "
-        "i.TABLE_NAME = %s AND i.INDEX_NAME = 'PRIMARY' AND i.COLUMN_NAME = "
-        "c.COLUMN_NAME), 0) FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = "
-        "%s AND c.TABLE_NAME = %s ORDER BY c.ORDINAL_POSITION",
-        schema, name, schema, name);
+    const char *schema = dr_sql_literal(x, x->info->schema);
+    const char *name = dr_sql_literal(x, table);
+    const struct dr_sql_rows rows =
+        dr_sql_query(x,
+                     "SELECT c.COLUMN_NAME, LOWER(c.DATA_TYPE), c.COLUMN_TYPE, "
+                     "c.CHARACTER_SET_NAME, c.COLLATION_NAME, c.EXTRA LIKE '%%GENERATED%%' AND "
+                     "c.EXTRA NOT LIKE '%%DEFAULT_GENERATED%%', COALESCE((SELECT i.SEQ_IN_INDEX "
+                     "FROM information_schema.STATISTICS i WHERE i.TABLE_SCHEMA = %s AND "
+                     "i.TABLE_NAME = %s AND i.INDEX_NAME = 'PRIMARY' AND i.COLUMN_NAME = "
+                     "c.COLUMN_NAME), 0) FROM information_schema.COLUMNS c WHERE c.TABLE_SCHEMA = "
+                     "%s AND c.TABLE_NAME = %s ORDER BY c.ORDINAL_POSITION",
+                     schema, name, schema, name);
+    t->column = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->column);
+    for (; t->column_count < rows.count; t->column_count++) {
+        take_column(x, rows.at[t->column_count], &t->column[t->column_count]);
+    }
+    return x->rc;
 }
 
 /* An ENUM sorts by number but compares by name, so such a key cannot be walked in order. */
-enum dr_code sql_shard_flaw_mariadb(struct sql_store *s, const char *table, struct dr_arena *a,
-                                    char **out, struct dr_err *err)
+const char *sql_shard_flaw_mariadb(struct dr_sql_script *x, const char *table)
 {
-    const char *schema = sql_shard_literal(s, a, s->info->schema);
-    const char *name = sql_shard_literal(s, a, table);
-    return sql_shard_text(
-        s->db, a, out, err,
+    const char *schema = dr_sql_literal(x, x->info->schema);
+    const char *name = dr_sql_literal(x, table);
+    return dr_sql_string(
+        x,
         "SELECT CASE WHEN t.TABLE_TYPE <> 'BASE TABLE' THEN 'it is not a plain table' WHEN "
         "t.ENGINE "
         "<> 'InnoDB' THEN 'its engine is not InnoDB' WHEN EXISTS (SELECT 1 FROM "
@@ -186,134 +165,110 @@ static void add_capture_body(struct dr_str *to, const char *log, const struct sq
     dr_str_add(to, event == 1 ? "END IF; " : "");
 }
 
-static enum dr_code make_trigger(struct sql_store *s, const struct dr_shard_id *id,
+static enum dr_code make_trigger(struct dr_sql_script *x, const struct dr_shard_id *id,
                                  const char *place, enum sql_shard_trigger what, int event,
-                                 const struct sql_shard_table *t, struct dr_arena *a,
-                                 struct dr_err *err)
+                                 const struct sql_shard_table *t)
 {
     char name[SQL_SHARD_NAME_BYTES];
-    DR_AUTO(str) struct dr_str text = {0};
-    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
+    const char *log = sql_shard_place(x, SQL_SHARD_LOG, dr_shard_short_name(id).text);
     name_trigger(id, what, event, name, sizeof name);
-    char *trigger = sql_shard_place(s, a, "", name);
-    dr_str_addf(&text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
+    const char *trigger = sql_shard_place(x, "", name);
+    dr_str_addf(&x->text, "CREATE TRIGGER %s %s %s ON %s FOR EACH ROW BEGIN ", trigger,
                 what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE", event_of[event], place);
     if (what == SQL_SHARD_CAPTURE) {
-        add_capture_body(&text, log, t, event);
+        add_capture_body(&x->text, log, t, event);
     } else {
-        dr_str_addf(&text,
+        dr_str_addf(&x->text,
                     "IF NOT (@drover_pass <=> '%s') AND NOT EXISTS (SELECT 1 FROM " SQL_SHARD_FENCES
                     " WHERE name = '%s' AND is_lifted LOCK IN SHARE MODE) THEN SIGNAL SQLSTATE "
                     "'45000' SET MESSAGE_TEXT = '" SQL_SHARD_REFUSAL "'; END IF; ",
                     id->owner, id->name);
     }
-    dr_str_add(&text, "END");
-    return sql_shard_exec(s->db, NULL, err, "%s", text.data);
+    dr_str_add(&x->text, "END");
+    return dr_sql_send(x, NULL, NULL);
 }
 
 struct found {
-    struct dr_arena *a;
-    char *name[EVENTS];
+    const char *name[EVENTS];
 };
 
-static enum dr_code take_trigger(void *arg, const struct dr_value *v, uint32_t count,
-                                 struct dr_err *err)
+static struct found find_triggers(struct dr_sql_script *x, const char *table,
+                                  enum sql_shard_trigger what)
 {
-    struct found *f = arg;
-    for (int e = 0; count == 2 && e < EVENTS; e++) {
-        if (sql_store_is(&v[1], event_of[e])) {
-            f->name[e] = sql_store_copy(f->a, &v[0]);
-            return f->name[e] == NULL ? dr_fail_nomem(err) : DR_OK;
-        }
-    }
-    return DR_OK;
-}
-
-static enum dr_code find_triggers(struct sql_store *s, const char *table,
-                                  enum sql_shard_trigger what, struct found *f, struct dr_err *err)
-{
-    const char *schema = sql_shard_literal(s, f->a, s->info->schema);
-    return sql_shard_rows(
-        s->db, take_trigger, f, err,
+    struct found found = {0};
+    const struct dr_sql_rows rows = dr_sql_query(
+        x,
         "SELECT TRIGGER_NAME, EVENT_MANIPULATION FROM information_schema.TRIGGERS "
         "WHERE EVENT_OBJECT_SCHEMA = %s AND EVENT_OBJECT_TABLE = '%s' AND "
         "LEFT(TRIGGER_NAME, 8) = 'drover_%c'",
-        schema, table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
+        dr_sql_literal(x, x->info->schema), table, what == SQL_SHARD_CAPTURE ? 'c' : 'f');
+    for (size_t i = 0; i < rows.count; i++) {
+        for (int e = 0; e < EVENTS; e++) {
+            found.name[e] =
+                dr_sql_is(&rows.at[i][1].value, event_of[e]) ? rows.at[i][0].text : found.name[e];
+        }
+    }
+    return found;
 }
 
 /* Each CREATE TRIGGER commits by itself, but the table's lock stays ours from first to last, so
  * nobody writes between two of them. */
-static enum dr_code change_triggers(struct sql_store *s, const struct dr_shard_id *id,
+static enum dr_code change_triggers(struct dr_sql_script *x, const struct dr_shard_id *id,
                                     const char *place, enum sql_shard_trigger what, bool is_on,
-                                    const struct sql_shard_table *t, struct found *f,
-                                    struct dr_err *err)
+                                    const struct sql_shard_table *t, const struct found *f)
 {
     for (int e = 0; e < EVENTS; e++) {
         if (is_on && f->name[e] == NULL) {
-            DR_TRY(make_trigger(s, id, place, what, e, t, f->a, err));
+            DR_TRY(make_trigger(x, id, place, what, e, t));
         } else if (!is_on && f->name[e] != NULL) {
-            char *trigger = sql_shard_place(s, f->a, "", f->name[e]);
-            DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP TRIGGER IF EXISTS %s", trigger));
+            const char *trigger = sql_shard_place(x, "", f->name[e]);
+            DR_TRY(dr_sql_exec(x, "DROP TRIGGER IF EXISTS %s", trigger));
         }
     }
     return DR_OK;
 }
 
-static void forget_made(struct sql_store *s, const char *table, enum sql_shard_trigger what,
-                        struct dr_arena *a, const struct found *before)
+/* What this fails to drop is found when the triggers are next made or removed. */
+static void forget_made(struct dr_sqldb *db, const char *table, enum sql_shard_trigger what,
+                        const struct found *before)
 {
-    struct found now = {.a = a};
-    if (!dr_sqldb_is_alive(s->db) || find_triggers(s, table, what, &now, NULL) != DR_OK) {
-        return;
-    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, NULL);
+    const struct found now = dr_sqldb_is_alive(db) ? find_triggers(&x, table, what) : *before;
     for (int e = 0; e < EVENTS; e++) {
-        char *trigger = now.name[e] == NULL || before->name[e] != NULL
-                            ? NULL
-                            : sql_shard_place(s, a, "", now.name[e]);
-        if (trigger != NULL &&
-            sql_shard_exec(s->db, NULL, NULL, "DROP TRIGGER IF EXISTS %s", trigger) != DR_OK) {
-            return; /* the next fence, or its taking away, finds it */
+        if (now.name[e] != NULL && before->name[e] == NULL) {
+            dr_sql_exec(&x, "DROP TRIGGER IF EXISTS %s", sql_shard_place(&x, "", now.name[e]));
         }
     }
 }
 
 /* While a lock request waits, MariaDB ends transactions that have read the table and then write to
  * it with a deadlock. Where writers are not held yet, this first looks for an idle moment. */
-static enum dr_code lock_table(struct sql_store *s, const char *place, enum sql_shard_trigger what,
-                               uint32_t wait_ms, struct dr_err *err)
+static enum dr_code lock_table(struct dr_sql_script *x, const char *place,
+                               enum sql_shard_trigger what, uint32_t wait_ms)
 {
-    const bool may_look = what == SQL_SHARD_CAPTURE && !s->info->is_mysql;
+    const bool may_look = what == SQL_SHARD_CAPTURE && !x->info->is_mysql;
     const dr_mono_ms until = dr_mono_now() + (wait_ms < LOOK_MS_MAX ? wait_ms : LOOK_MS_MAX);
     while (may_look && dr_mono_now() < until) {
-        enum dr_code rc = sql_shard_exec(s->db, NULL, err, "LOCK TABLES %s WRITE NOWAIT", place);
-        if (rc != DR_BUSY) {
-            return rc;
+        dr_sql_exec(x, "LOCK TABLES %s WRITE NOWAIT", place);
+        if (!dr_sql_forgive(x, DR_BUSY)) {
+            return x->rc;
         }
-        dr_err_clear(err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
-    return sql_shard_exec_within(s, wait_ms, err, "LOCK TABLES %s WRITE", place);
+    return sql_shard_exec_within(x, wait_ms, dr_sql_format(x, "LOCK TABLES %s WRITE", place));
 }
 
-enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_shard_id *id,
+enum dr_code sql_shard_trigger_set_mariadb(struct dr_sql_script *x, const struct dr_shard_id *id,
                                            const char *table, enum sql_shard_trigger what,
                                            bool is_on, const struct sql_shard_table *t,
-                                           uint32_t wait_ms, struct dr_err *err)
+                                           uint32_t wait_ms)
 {
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(8192);
-    struct found before = {.a = a};
-    char *place = sql_shard_place(s, a, "", table);
-    enum dr_code rc = lock_table(s, place, what, wait_ms, err);
-    if (rc == DR_OK) {
-        rc = find_triggers(s, table, what, &before, err);
-    }
-    if (rc == DR_OK) {
-        rc = change_triggers(s, id, place, what, is_on, t, &before, err);
-        if (rc != DR_OK && is_on) {
-            forget_made(s, table, what, a, &before);
-        }
+    const char *place = sql_shard_place(x, "", table);
+    lock_table(x, place, what, wait_ms);
+    const struct found before = find_triggers(x, table, what);
+    if (dr_sql_ok(x) && change_triggers(x, id, place, what, is_on, t, &before) != DR_OK && is_on) {
+        forget_made(x->db, table, what, &before);
     }
     /* Also after a time-out, which may have come just as the lock was granted. */
-    enum dr_code unlocked = sql_shard_exec(s->db, NULL, rc == DR_OK ? err : NULL, "UNLOCK TABLES");
-    return rc == DR_OK ? unlocked : rc;
+    return dr_sql_finally(x, "UNLOCK TABLES");
 }

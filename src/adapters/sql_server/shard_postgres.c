@@ -7,48 +7,38 @@
 /* Built-in types have smaller OIDs, and their binary form is the same on every server. */
 #define FIRST_OWN_OID "16384"
 
-static enum dr_code take_column(void *arg, const struct dr_value *v, uint32_t count,
-                                struct dr_err *err)
+static void take_columns(struct dr_sql_script *x, struct dr_sql_rows rows,
+                         struct sql_shard_table *t)
 {
-    struct sql_shard_table *t = arg;
-    struct sql_shard_column *c = count < 8 ? NULL : sql_shard_new_column(t);
-    if (c == NULL) {
-        return dr_fail_nomem(err);
+    t->column = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->column);
+    t->is_binary = t->is_hashed = true;
+    for (; t->column_count < rows.count; t->column_count++) {
+        const struct dr_sql_cell *v = rows.at[t->column_count];
+        const char *quoted = dr_sql_name(x, v[0].text);
+        t->column[t->column_count] =
+            (struct sql_shard_column){.name = v[0].text,
+                                      .quoted = quoted,
+                                      .definition = v[1].text,
+                                      .select = quoted,
+                                      .key_text = dr_sql_format(x, "%s::text", quoted),
+                                      .kind = SQL_SHARD_QUOTED,
+                                      .key_at = (uint32_t)v[3].number,
+                                      .is_generated = v[2].number != 0,
+                                      .sequence = v[5].text};
+        t->is_binary = t->is_binary && v[4].number != 0;
+        t->is_hashed = t->is_hashed && v[7].number != 0;
     }
-    c->name = sql_store_copy(t->arena, &v[0]);
-    c->definition = sql_store_copy(t->arena, &v[1]);
-    c->is_generated = sql_store_int(&v[2]) != 0;
-    c->key_at = (uint32_t)sql_store_int(&v[3]);
-    t->is_binary = t->is_binary && sql_store_int(&v[4]) != 0;
-    t->is_hashed = t->is_hashed && sql_store_int(&v[7]) != 0;
-    c->sequence = v[5].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[5]);
-    c->quoted = c->name == NULL ? NULL : sql_store_quote(t->arena, c->name);
-    c->select = c->quoted;
-    c->key_text = c->quoted == NULL ? NULL : dr_arena_printf(t->arena, "%s::text", c->quoted);
-    c->kind = SQL_SHARD_QUOTED;
-    return c->definition == NULL || c->key_text == NULL ? dr_fail_nomem(err) : DR_OK;
 }
 
-static enum dr_code take_unique(void *arg, const struct dr_value *v, uint32_t count,
-                                struct dr_err *err)
+static void take_uniques(struct dr_sql_script *x, struct dr_sql_rows rows,
+                         struct sql_shard_table *t)
 {
-    struct sql_shard_table *t = arg;
-    uint32_t n = t->unique_count;
-    struct sql_shard_unique *grown = dr_arena_alloc(t->arena, (n + 1) * sizeof *grown);
-    if (count != 3) {
-        return dr_fail_nomem(err);
+    t->unique = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *t->unique);
+    for (; t->unique_count < rows.count; t->unique_count++) {
+        const struct dr_sql_cell *v = rows.at[t->unique_count];
+        t->unique[t->unique_count] = (struct sql_shard_unique){
+            dr_sql_cell(&rows, t->unique_count, 0), v[1].text, (uint32_t)v[2].number};
     }
-    if (n > 0) {
-        memcpy(grown, t->unique, n * sizeof *grown);
-    }
-    t->unique = grown;
-    t->unique_count++;
-    t->unique[n].expressions = sql_store_copy(t->arena, &v[0]);
-    t->unique[n].where = v[1].type == DR_V_NULL ? NULL : sql_store_copy(t->arena, &v[1]);
-    t->unique[n].count = (uint32_t)sql_store_int(&v[2]);
-    return t->unique[n].expressions == NULL || (v[1].type != DR_V_NULL && !t->unique[n].where)
-               ? dr_fail_nomem(err)
-               : DR_OK;
 }
 
 /* Types whose equal values are equal bytes (not numeric: 1.0 is 1.00; not float: 0 is -0): boolean,
@@ -61,15 +51,13 @@ static enum dr_code take_unique(void *arg, const struct dr_value *v, uint32_t co
     "(SELECT c.oid FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = "          \
     "c.relnamespace WHERE n.nspname = %s AND c.relname = %s)"
 
-enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
-                                     struct sql_shard_table *t, struct dr_err *err)
+enum dr_code sql_shard_load_postgres(struct dr_sql_script *x, const char *table,
+                                     struct sql_shard_table *t)
 {
-    const char *schema = sql_shard_literal(s, t->arena, s->info->schema);
-    const char *name = sql_shard_literal(s, t->arena, table);
-    t->is_binary = true;
-    t->is_hashed = true;
-    DR_TRY(sql_shard_rows(
-        s->db, take_column, t, err,
+    const char *schema = dr_sql_literal(x, x->info->schema);
+    const char *name = dr_sql_literal(x, table);
+    const struct dr_sql_rows columns = dr_sql_query(
+        x,
         "SELECT a.attname::text, pg_catalog.format_type(a.atttypid, a.atttypmod) || CASE WHEN "
         "a.attcollation <> 0 AND a.attcollation <> y.typcollation THEN (SELECT ' COLLATE ' || "
         "pg_catalog.quote_ident(m.nspname) || '.' || pg_catalog.quote_ident(l.collname) FROM "
@@ -86,25 +74,27 @@ enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
         "a.attcollation AND NOT d.collisdeterministic))::int FROM "
         "pg_catalog.pg_attribute a JOIN pg_catalog.pg_type y ON y.oid = a.atttypid WHERE "
         "a.attrelid = " RELATION " AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
-        schema, name));
-    return sql_shard_rows(
-        s->db, take_unique, t, err,
-        "SELECT (SELECT string_agg('(' || pg_catalog.pg_get_indexdef(i.indexrelid, "
-        "k, false) || ') AS drover_e' || k, ', ' ORDER BY k) FROM generate_series(1, "
-        "i.indnkeyatts::int) k), pg_catalog.pg_get_expr(i.indpred, i.indrelid), "
-        "i.indnkeyatts::int FROM pg_catalog.pg_index i WHERE i.indrelid = " RELATION
-        " AND i.indisunique AND NOT i.indisprimary AND i.indislive ORDER BY "
-        "i.indexrelid",
         schema, name);
+    const struct dr_sql_rows uniques =
+        dr_sql_query(x,
+                     "SELECT (SELECT string_agg('(' || pg_catalog.pg_get_indexdef(i.indexrelid, "
+                     "k, false) || ') AS drover_e' || k, ', ' ORDER BY k) FROM generate_series(1, "
+                     "i.indnkeyatts::int) k), pg_catalog.pg_get_expr(i.indpred, i.indrelid), "
+                     "i.indnkeyatts::int FROM pg_catalog.pg_index i WHERE i.indrelid = " RELATION
+                     " AND i.indisunique AND NOT i.indisprimary AND i.indislive ORDER BY "
+                     "i.indexrelid",
+                     schema, name);
+    take_columns(x, columns, t);
+    take_uniques(x, uniques, t);
+    return x->rc;
 }
 
-enum dr_code sql_shard_flaw_postgres(struct sql_store *s, const char *table, struct dr_arena *a,
-                                     char **out, struct dr_err *err)
+const char *sql_shard_flaw_postgres(struct dr_sql_script *x, const char *table)
 {
-    const char *schema = sql_shard_literal(s, a, s->info->schema);
-    const char *name = sql_shard_literal(s, a, table);
-    return sql_shard_text(
-        s->db, a, out, err,
+    const char *schema = dr_sql_literal(x, x->info->schema);
+    const char *name = dr_sql_literal(x, table);
+    return dr_sql_string(
+        x,
         "SELECT CASE WHEN c.relkind <> 'r' THEN 'it is partitioned' WHEN c.relrowsecurity THEN 'it "
         "hides rows (row level security)' WHEN c.relhasrules THEN 'it has rules' WHEN EXISTS "
         "(SELECT FROM pg_catalog.pg_trigger g WHERE g.tgrelid = c.oid AND NOT g.tgisinternal) THEN "
@@ -167,43 +157,40 @@ static void add_fence_body(struct dr_str *to, const struct dr_shard_id *id)
                 id->owner, id->owner);
 }
 
-static enum dr_code make_function(struct sql_store *s, const struct dr_shard_id *id,
-                                  enum sql_shard_trigger what, const struct sql_shard_table *t,
-                                  struct dr_arena *a, struct dr_err *err)
+static enum dr_code make_function(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                  enum sql_shard_trigger what, const struct sql_shard_table *t)
 {
-    int64_t strangers = 0;
-    DR_AUTO(str) struct dr_str text = {0};
-    char *log = sql_shard_place(s, a, SQL_SHARD_LOG, dr_shard_short_name(id).text);
-    char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
-    char *schema = sql_shard_literal(s, a, s->info->schema);
-    DR_TRY(sql_shard_number(s->db, &strangers, err,
-                            "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
-                            "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
-                            "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
-                            "'" SQL_SHARD_STAMP "%s') = 0",
-                            schema, function_of[what], dr_shard_short_name(id).text, id->owner));
+    const char *log = sql_shard_place(x, SQL_SHARD_LOG, dr_shard_short_name(id).text);
+    const char *function = sql_shard_place(x, function_of[what], dr_shard_short_name(id).text);
+    const char *schema = dr_sql_literal(x, x->info->schema);
+    const int64_t strangers =
+        dr_sql_number(x,
+                      "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
+                      "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE "
+                      "n.nspname = %s AND p.proname = '%s%s' AND strpos(p.prosrc, "
+                      "'" SQL_SHARD_STAMP "%s') = 0",
+                      schema, function_of[what], dr_shard_short_name(id).text, id->owner);
     if (strangers > 0) {
-        return dr_fail(err, DR_EXISTS, "function %s is not ours; it is left alone", function);
+        return dr_sql_fail(x, DR_EXISTS, "function %s is not ours; it is left alone", function);
     }
-    dr_str_addf(&text, "CREATE OR REPLACE FUNCTION %s", function);
+    dr_str_addf(&x->text, "CREATE OR REPLACE FUNCTION %s", function);
     if (what == SQL_SHARD_CAPTURE) {
-        add_capture_body(&text, id, log, t);
+        add_capture_body(&x->text, id, log, t);
     } else {
-        add_fence_body(&text, id);
+        add_fence_body(&x->text, id);
     }
-    return sql_shard_exec(s->db, NULL, err, "%s", text.data);
+    return dr_sql_send(x, NULL, NULL);
 }
 
 /* They may still be there, switched off. */
-static enum dr_code make_triggers(struct sql_store *s, const struct dr_shard_id *id,
-                                  const char *place, enum sql_shard_trigger what,
-                                  struct dr_arena *a, struct dr_err *err)
+static enum dr_code make_triggers(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                  const char *place, enum sql_shard_trigger what)
 {
     const char *name = trigger_of[what];
     const char *when = what == SQL_SHARD_CAPTURE ? "AFTER" : "BEFORE";
-    char *function = sql_shard_place(s, a, function_of[what], dr_shard_short_name(id).text);
-    return sql_shard_exec(
-        s->db, NULL, err,
+    const char *function = sql_shard_place(x, function_of[what], dr_shard_short_name(id).text);
+    return dr_sql_exec(
+        x,
         "DO $$BEGIN "
         "BEGIN CREATE TRIGGER %s %s INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW "
         "EXECUTE FUNCTION %s(); EXCEPTION WHEN duplicate_object THEN END; "
@@ -215,11 +202,10 @@ static enum dr_code make_triggers(struct sql_store *s, const struct dr_shard_id 
 
 /* Dropping a trigger waits for every reader, switching it off for none. The short wait also applies
  * to the rest of the transaction, during which writers are held. */
-static enum dr_code remove_triggers(struct sql_store *s, const char *place, const char *name,
-                                    struct dr_err *err)
+static enum dr_code remove_triggers(struct dr_sql_script *x, const char *place, const char *name)
 {
-    return sql_shard_exec(
-        s->db, NULL, err,
+    return dr_sql_exec(
+        x,
         "DO $$BEGIN SET LOCAL lock_timeout = %d; "
         "BEGIN LOCK TABLE ONLY %s NOWAIT; DROP TRIGGER IF EXISTS %s ON %s; DROP TRIGGER "
         "IF EXISTS %s_truncate ON %s; "
@@ -228,58 +214,53 @@ static enum dr_code remove_triggers(struct sql_store *s, const char *place, cons
         SQL_SHARD_READERS_WAIT_MS, place, name, place, name, place, place, name, name);
 }
 
-enum dr_code sql_shard_trigger_set_postgres(struct sql_store *s, const struct dr_shard_id *id,
+enum dr_code sql_shard_trigger_set_postgres(struct dr_sql_script *x, const struct dr_shard_id *id,
                                             const char *table, enum sql_shard_trigger what,
                                             bool is_on, const struct sql_shard_table *t,
-                                            uint32_t wait_ms, struct dr_err *err)
+                                            uint32_t wait_ms)
 {
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(4096);
-    char *place = sql_shard_place(s, a, "", table);
+    const char *place = sql_shard_place(x, "", table);
     /* Waiting for readers while writers are held would be a deadlock for a transaction that reads
      * and then writes. So that wait comes first. */
     if (!is_on) {
-        DR_TRY(sql_shard_exec(
-            s->db, NULL, err,
+        DR_TRY(dr_sql_exec(
+            x,
             "DO $$BEGIN SET LOCAL lock_timeout = %d; LOCK TABLE ONLY %s; EXCEPTION WHEN "
             "lock_not_available OR deadlock_detected THEN END$$",
             SQL_SHARD_READERS_WAIT_MS, place));
     }
     /* One lock for all that follows, taken within the time or not at all. */
-    DR_TRY(sql_shard_exec(s->db, NULL, err, "SET LOCAL lock_timeout = %u",
-                          wait_ms == 0 ? 1 : wait_ms));
+    DR_TRY(dr_sql_exec(x, "SET LOCAL lock_timeout = %u", wait_ms == 0 ? 1 : wait_ms));
     /* On the application's own table, triggers must not stay behind switched off. */
     const bool is_final = !is_on && strcmp(table, id->table) == 0;
-    DR_TRY(sql_shard_exec(s->db, NULL, err, "LOCK TABLE ONLY %s IN %s EXCLUSIVE MODE", place,
-                          is_final ? "ACCESS" : "SHARE ROW"));
+    DR_TRY(dr_sql_exec(x, "LOCK TABLE ONLY %s IN %s EXCLUSIVE MODE", place,
+                       is_final ? "ACCESS" : "SHARE ROW"));
     if (is_on) {
-        DR_TRY(make_function(s, id, what, t, a, err));
-        DR_TRY(make_triggers(s, id, place, what, a, err));
+        DR_TRY(make_function(x, id, what, t));
+        DR_TRY(make_triggers(x, id, place, what));
     } else {
-        DR_TRY(remove_triggers(s, place, trigger_of[what], err));
-        DR_TRY(sql_shard_functions_drop(s, id, err));
+        DR_TRY(remove_triggers(x, place, trigger_of[what]));
+        DR_TRY(sql_shard_functions_drop(x, id));
     }
     return DR_OK;
 }
 
-enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard_id *id,
-                                      struct dr_err *err)
+enum dr_code sql_shard_functions_drop(struct dr_sql_script *x, const struct dr_shard_id *id)
 {
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(2048);
-    char *schema = sql_shard_literal(s, a, s->info->schema);
+    const char *schema = dr_sql_literal(x, x->info->schema);
     for (size_t i = 0; i < 2; i++) {
-        int64_t unused = 0;
-        char *function = sql_shard_place(s, a, function_of[i], dr_shard_short_name(id).text);
-        DR_TRY(sql_shard_number(
-            s->db, &unused, err,
-            "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
-            "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = "
-            "%s AND p.proname = '%s%s' AND strpos(p.prosrc, '" SQL_SHARD_STAMP
-            "%s') > 0 AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger g WHERE "
-            "g.tgfoid = p.oid)",
-            schema, function_of[i], dr_shard_short_name(id).text, id->owner));
+        const char *function = sql_shard_place(x, function_of[i], dr_shard_short_name(id).text);
+        const int64_t unused =
+            dr_sql_number(x,
+                          "SELECT count(*) FROM pg_catalog.pg_proc p JOIN "
+                          "pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE n.nspname = "
+                          "%s AND p.proname = '%s%s' AND strpos(p.prosrc, '" SQL_SHARD_STAMP
+                          "%s') > 0 AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger g WHERE "
+                          "g.tgfoid = p.oid)",
+                          schema, function_of[i], dr_shard_short_name(id).text, id->owner);
         if (unused > 0) {
-            DR_TRY(sql_shard_exec(s->db, NULL, err, "DROP FUNCTION IF EXISTS %s()", function));
+            DR_TRY(dr_sql_exec(x, "DROP FUNCTION IF EXISTS %s()", function));
         }
     }
-    return DR_OK;
+    return x->rc;
 }

@@ -21,56 +21,38 @@ enum { SQL_SHARD_NAME_BYTES = 64, SQL_SHARD_KEYS_MAX = 16 };
 /* How long to wait for readers while writers are held. A dump does not end that soon. */
 enum { SQL_SHARD_READERS_WAIT_MS = 100 };
 
-/* ---- shard_run.c: statements put together from names that were checked ---- */
-enum dr_code sql_shard_exec(struct dr_sqldb *db, uint64_t *affected, struct dr_err *err,
-                            const char *fmt, ...) DR_PRINTF(4, 5);
+/* ---- shard_names.c ---- */
 /* MariaDB: a statement that may wait for a lock. DR_BUSY after `wait_ms`, which MySQL rounds up to
  * seconds. */
-enum dr_code sql_shard_exec_within(struct sql_store *s, uint32_t wait_ms, struct dr_err *err,
-                                   const char *fmt, ...) DR_PRINTF(4, 5);
+enum dr_code sql_shard_exec_within(struct dr_sql_script *x, uint32_t wait_ms,
+                                   const char *statement);
 uint32_t sql_shard_lock_ms(const struct dr_shard_id *id);
-/* 0 without a row. */
-enum dr_code sql_shard_number(struct dr_sqldb *db, int64_t *out, struct dr_err *err,
-                              const char *fmt, ...) DR_PRINTF(4, 5);
-/* NULL without a row or for NULL. */
-enum dr_code sql_shard_text(struct dr_sqldb *db, struct dr_arena *a, char **out, struct dr_err *err,
-                            const char *fmt, ...) DR_PRINTF(5, 6);
-enum dr_code sql_shard_rows(struct dr_sqldb *db, dr_sqldb_row_fn row, void *arg, struct dr_err *err,
-                            const char *fmt, ...) DR_PRINTF(5, 6);
-/* dr_shard_ops.sql; the statement may hold a user's text. */
-enum dr_code sql_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err);
 /* "schema"."prefix_name" */
-char *sql_shard_place(const struct sql_store *s, struct dr_arena *a, const char *prefix,
-                      const char *name);
-/* A string literal. */
-char *sql_shard_literal(const struct sql_store *s, struct dr_arena *a, const char *text);
+const char *sql_shard_place(struct dr_sql_script *x, const char *prefix, const char *name);
 
 /* ---- shard_record.c: what is on record, and whether the thing is there and ours ---- */
 enum sql_shard_role { SQL_SHARD, SQL_SHARD_LOGGED, SQL_SHARD_IS_HELD };
 struct sql_shard_thing {
-    char *table;     /* its name without schema */
-    char *quoted;    /* with it */
-    char *owner;     /* on record; NULL: not on record */
-    char *operation; /* on record */
-    char *made_of;   /* hash of the columns it was made of */
-    bool exists;     /* a table of that name */
-    bool is_stamped; /* ... that says it is of the asked owner */
-    bool is_ours;    /* on record by the asked owner, and stamped if it exists */
+    const char *table;     /* its name without schema */
+    const char *quoted;    /* with it */
+    const char *owner;     /* on record; NULL: not on record */
+    const char *operation; /* on record */
+    const char *made_of;   /* hash of the columns it was made of */
+    bool exists;           /* a table of that name */
+    bool is_stamped;       /* ... that says it is of the asked owner */
+    bool is_ours;          /* on record by the asked owner, and stamped if it exists */
 };
 /* With `is_locked` (inside of a transaction) nobody else acts on this shard here until its end. */
-enum dr_code sql_shard_look(struct sql_store *s, const struct dr_shard_id *id,
-                            enum sql_shard_role role, bool is_locked, struct dr_arena *a,
-                            struct sql_shard_thing *out, struct dr_err *err);
+enum dr_code sql_shard_look(struct dr_sql_script *x, const struct dr_shard_id *id,
+                            enum sql_shard_role role, bool is_locked, struct sql_shard_thing *out);
 /* DR_NOT_FOUND, DR_REFUSED: it has to be there and ours. */
-enum dr_code sql_shard_need(struct sql_store *s, const struct dr_shard_id *id,
-                            enum sql_shard_role role, bool is_locked, struct dr_arena *a,
-                            struct sql_shard_thing *out, struct dr_err *err);
-enum dr_code sql_shard_record_put(struct sql_store *s, const struct dr_shard_id *id,
-                                  enum sql_shard_role role, const char *made_of,
-                                  struct dr_err *err);
-enum dr_code sql_shard_record_drop(struct sql_store *s, const struct dr_shard_id *id,
-                                   enum sql_shard_role role, struct dr_err *err);
-enum dr_code sql_shard_records_table(struct sql_store *s, struct dr_err *err);
+enum dr_code sql_shard_need(struct dr_sql_script *x, const struct dr_shard_id *id,
+                            enum sql_shard_role role, bool is_locked, struct sql_shard_thing *out);
+enum dr_code sql_shard_record_put(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                  enum sql_shard_role role, const char *made_of);
+enum dr_code sql_shard_record_drop(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                   enum sql_shard_role role);
+enum dr_code sql_shard_records_table(struct dr_sql_script *x);
 enum dr_code sql_shard_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,
                                uint32_t *count_out, struct dr_err *err);
 
@@ -112,18 +94,15 @@ struct sql_shard_table {
     bool has_generated;
     bool is_hashed; /* PostgreSQL can hash its rows exactly without making text of them */
 };
-enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
-                                  struct sql_shard_table *out, struct dr_err *err);
-struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t);
-enum dr_code sql_shard_load_postgres(struct sql_store *s, const char *table,
-                                     struct sql_shard_table *t, struct dr_err *err);
-enum dr_code sql_shard_load_mariadb(struct sql_store *s, const char *table,
-                                    struct sql_shard_table *t, struct dr_err *err);
+enum dr_code sql_shard_table_load(struct dr_sql_script *x, const char *table,
+                                  struct sql_shard_table *out);
+enum dr_code sql_shard_load_postgres(struct dr_sql_script *x, const char *table,
+                                     struct sql_shard_table *t);
+enum dr_code sql_shard_load_mariadb(struct dr_sql_script *x, const char *table,
+                                    struct sql_shard_table *t);
 /* Why a table cannot be a shard; NULL: it can. */
-enum dr_code sql_shard_flaw_postgres(struct sql_store *s, const char *table, struct dr_arena *a,
-                                     char **out, struct dr_err *err);
-enum dr_code sql_shard_flaw_mariadb(struct sql_store *s, const char *table, struct dr_arena *a,
-                                    char **out, struct dr_err *err);
+const char *sql_shard_flaw_postgres(struct dr_sql_script *x, const char *table);
+const char *sql_shard_flaw_mariadb(struct dr_sql_script *x, const char *table);
 /* `t` has the keys in question: "prefix.a = other.a AND ..." */
 void sql_shard_add_join(struct dr_str *to, const struct sql_shard_table *t, const char *left,
                         const char *right);
@@ -131,55 +110,46 @@ void sql_shard_add_join(struct dr_str *to, const struct sql_shard_table *t, cons
 void sql_shard_add_definitions(struct dr_str *to, const struct sql_shard_table *t);
 /* "prefix"."a", "prefix"."b" */
 void sql_shard_add_keys(struct dr_str *to, const struct sql_shard_table *t, const char *prefix);
-/* The value of a key's column from its key_text, which is checked. */
-enum dr_code shard_add_literal(struct dr_str *to, const struct sql_store *s,
-                               const struct sql_shard_column *c, const char *text,
-                               struct dr_err *err);
-/* "(keys) > (texts)" or "<= "; texts are checked. */
-enum dr_code sql_shard_add_bound(struct dr_str *to, const struct sql_store *s,
-                                 const struct sql_shard_table *t, bool is_above, char *const *text,
-                                 struct dr_err *err);
+/* Adds to the next statement the value of a key's column, from its key_text, which is checked. */
+enum dr_code shard_add_literal(struct dr_sql_script *x, const struct sql_shard_column *c,
+                               const char *text);
 
 /* Rows behind `after` up to `upto`, by the texts of their keys. */
 struct sql_shard_range {
-    char *after[SQL_SHARD_KEYS_MAX];
-    char *upto[SQL_SHARD_KEYS_MAX];
+    const char *after[SQL_SHARD_KEYS_MAX];
+    const char *upto[SQL_SHARD_KEYS_MAX];
     bool has_after, has_upto;
 };
-/* " WHERE ..." or nothing: all of the table. */
-enum dr_code sql_shard_add_range(struct dr_str *to, const struct sql_store *s,
-                                 const struct sql_shard_table *t,
-                                 const struct sql_shard_range *range, struct dr_err *err);
+/* Adds " WHERE ..." to the next statement, or nothing for all of the table. */
+enum dr_code sql_shard_add_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                                 const struct sql_shard_range *range);
 
 /* ---- triggers ---- */
 enum sql_shard_trigger { SQL_SHARD_CAPTURE, SQL_SHARD_FENCE };
-/* All of them there and switched on? *some_out: at least one, on or off. */
-enum dr_code sql_shard_trigger_look(struct sql_store *s, const char *table,
-                                    enum sql_shard_trigger what, bool *all_out, bool *some_out,
-                                    struct dr_err *err);
+/* SQL_SHARD_SOME: not all of them are there, or not all are switched on. */
+enum sql_shard_triggers { SQL_SHARD_NONE, SQL_SHARD_SOME, SQL_SHARD_ALL };
+enum sql_shard_triggers sql_shard_find_triggers(struct dr_sql_script *x, const char *table,
+                                                enum sql_shard_trigger what);
 /* Make what is missing, or remove what is there, while nobody writes; DR_BUSY after wait_ms with
  * nothing changed. `t` (its keys) only for making SQL_SHARD_CAPTURE. */
-enum dr_code sql_shard_trigger_set(struct sql_store *s, const struct dr_shard_id *id,
+enum dr_code sql_shard_trigger_set(struct dr_sql_script *x, const struct dr_shard_id *id,
                                    const char *table, enum sql_shard_trigger what, bool is_on,
-                                   const struct sql_shard_table *t, uint32_t wait_ms,
-                                   struct dr_err *err);
-enum dr_code sql_shard_trigger_set_mariadb(struct sql_store *s, const struct dr_shard_id *id,
+                                   const struct sql_shard_table *t, uint32_t wait_ms);
+enum dr_code sql_shard_trigger_set_mariadb(struct dr_sql_script *x, const struct dr_shard_id *id,
                                            const char *table, enum sql_shard_trigger what,
                                            bool is_on, const struct sql_shard_table *t,
-                                           uint32_t wait_ms, struct dr_err *err);
-enum dr_code sql_shard_trigger_set_postgres(struct sql_store *s, const struct dr_shard_id *id,
+                                           uint32_t wait_ms);
+enum dr_code sql_shard_trigger_set_postgres(struct dr_sql_script *x, const struct dr_shard_id *id,
                                             const char *table, enum sql_shard_trigger what,
                                             bool is_on, const struct sql_shard_table *t,
-                                            uint32_t wait_ms, struct dr_err *err);
-enum dr_code sql_shard_fence_mariadb(struct sql_store *s, const struct dr_shard_id *id, bool is_on,
-                                     uint32_t wait_ms, struct dr_err *err);
+                                            uint32_t wait_ms);
+enum dr_code sql_shard_fence_mariadb(struct dr_sql_script *x, const struct dr_shard_id *id,
+                                     bool is_on, uint32_t wait_ms);
 enum dr_code shard_arm_fence(void *impl, const struct dr_shard_id *id, struct dr_err *err);
 /* MariaDB: whether the fence's triggers are there but let writers through. */
-enum dr_code sql_shard_fence_is_lifted(struct sql_store *s, const char *table, bool *out,
-                                       struct dr_err *err);
+bool sql_shard_fence_is_lifted(struct dr_sql_script *x, const char *table);
 /* Functions that no trigger uses any more. */
-enum dr_code sql_shard_functions_drop(struct sql_store *s, const struct dr_shard_id *id,
-                                      struct dr_err *err);
+enum dr_code sql_shard_functions_drop(struct dr_sql_script *x, const struct dr_shard_id *id);
 
 /* ---- shard_target.c: both sides of copy and follow ---- */
 struct sql_shard_move {
@@ -197,6 +167,9 @@ struct sql_shard_move {
 enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *const *target,
                                   uint32_t target_count, const struct dr_shard_id *id, bool is_copy,
                                   struct dr_err *err);
+/* On the source or a target, in the move's arena. */
+struct dr_sql_script sql_shard_script(const struct sql_shard_move *m, const struct sql_store *node,
+                                      struct dr_err *err);
 enum dr_code sql_shard_move_again(struct sql_shard_move *m,
                                   struct dr_err *err); /* roll back, begin anew */
 enum dr_code sql_shard_move_commit(struct sql_shard_move *m, struct dr_err *err);
@@ -259,9 +232,8 @@ enum dr_code sql_shard_compare(void *source, void *const *target, uint32_t targe
                                struct dr_cursor *cursor, struct dr_shard_compared *out,
                                struct dr_err *err);
 /* ---- shard_late.c: whether what differs in a range is in the log ---- */
-/* "a hash of the row t.*" as the server computes it. */
-void sql_shard_add_row_hash(struct dr_str *to, const struct sql_store *s,
-                            const struct sql_shard_table *t);
+/* Adds a hash of the row t.* to the next statement. */
+void sql_shard_add_row_hash(struct dr_sql_script *x, const struct sql_shard_table *t);
 uint64_t sql_shard_hash_of(const struct dr_value *v);
 struct sql_shard_look_at {
     struct sql_store *s;
@@ -276,26 +248,25 @@ enum dr_code sql_shard_is_logged(const struct sql_shard_look_at *node, uint32_t 
 enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
 enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err);
 /* What they share with the comparison of a move. */
-enum dr_code shard_sum_range(struct sql_store *s, const struct sql_shard_table *t, bool is_hashed,
-                             const struct sql_shard_range *range, struct dr_shard_sum *sum,
-                             struct dr_err *err);
+enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                             bool is_hashed, const struct sql_shard_range *range,
+                             struct dr_shard_sum *sum);
 /* `log`: the quoted name of the log to list instead of the table, or NULL. */
-enum dr_code shard_list_range(struct sql_store *s, const struct sql_shard_table *t, const char *log,
-                              const struct sql_shard_range *range, uint64_t rows_max,
-                              struct dr_shard_rows *out, struct dr_err *err);
+enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                              const char *log, const struct sql_shard_range *range,
+                              uint64_t rows_max, struct dr_shard_rows *out);
 
 enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr_shard_facts *out,
                              struct dr_err *err);
 /* Text of the cursor's keys, and back. *found_out false: the start. */
 enum dr_code sql_shard_cursor_read(const struct dr_cursor *cursor, const struct sql_shard_table *t,
-                                   char **text_out, bool *found_out, struct dr_err *err);
-enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, char *const *text,
+                                   const char **text_out, bool *found_out, struct dr_err *err);
+enum dr_code sql_shard_cursor_write(const struct sql_shard_table *t, const char *const *text,
                                     struct dr_cursor *cursor, struct dr_err *err);
 /* How many rows a batch should have: within the budget, by the pace of the batches before. */
 uint64_t sql_shard_plan_rows(struct sql_store *s, const struct dr_shard_id *id,
                              const struct dr_budget *budget);
 void shard_note_pace(struct sql_store *s, const struct dr_sqldb_piped *piped, dr_mono_ms ms);
-/* Ends the range at its rows_max-th row, if it has so many. */
-enum dr_code shard_narrow_range(struct sql_store *s, const struct sql_shard_table *t,
-                                uint64_t rows_max, struct sql_shard_range *range,
-                                struct dr_err *err);
+/* Ends the range at its rows_max-th row, if it has so many. Its texts are in the script's arena. */
+enum dr_code shard_narrow_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                                uint64_t rows_max, struct sql_shard_range *range);

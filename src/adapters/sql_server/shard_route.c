@@ -114,8 +114,9 @@ enum dr_code shard_route_prepare(const struct dr_shard_spread *x, const struct s
         return DR_OK;
     }
     const struct sql_shard_move router = router_place(x, m);
-    return sql_shard_exec(
-        router.source->db, NULL, err,
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(router.source->db, NULL, err);
+    return dr_sql_exec(
+        &sql,
         "CREATE TABLE IF NOT EXISTS \"" SQL_SHARD_ROUTER "%s\" (n INT NOT NULL, k %s) "
         "ENGINE=MEMORY COMMENT='" SQL_SHARD_STAMP "%s' PARTITION BY KEY (k) PARTITIONS %u",
         router.id->name, m->table.key[0]->definition, m->id->owner, x->to->shard_count);
@@ -125,45 +126,41 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
                                    struct dr_err *err)
 {
     struct shard_parcel *p = arg;
-    if (count == 2 && (uint64_t)sql_store_int(&v[0]) < p->count) {
-        p->line[sql_store_int(&v[0])].shard = (uint32_t)sql_store_int(&v[1]);
+    if (count == 2 && (uint64_t)dr_sql_int(&v[0]) < p->count) {
+        p->line[dr_sql_int(&v[0])].shard = (uint32_t)dr_sql_int(&v[1]);
     }
     return DR_OK;
 }
 
 /* Puts the keys from line *at on into the router, as many as fit. */
-static enum dr_code fill_router(const struct sql_shard_move *m, const struct shard_parcel *p,
-                                size_t *at, struct dr_err *err)
+static enum dr_code fill_router(struct dr_sql_script *x, const struct sql_shard_move *m,
+                                const struct shard_parcel *p, size_t *at)
 {
-    DR_AUTO(str) struct dr_str values = {0};
     DR_AUTO(str) struct dr_str key = {0};
     const size_t upto = *at + ROUTED_KEYS_MAX < p->count ? *at + ROUTED_KEYS_MAX : p->count;
-    DR_TRY(sql_shard_exec(m->source->db, NULL, err, "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"",
-                          m->id->name));
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && *at < upto && values.len < STATEMENT_BYTES; (*at)++) {
+    dr_sql_exec(x, "DELETE FROM \"" SQL_SHARD_ROUTER "%s\"", m->id->name);
+    dr_str_addf(&x->text, "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES ", m->id->name);
+    for (const size_t from = *at; *at < upto && x->text.len < STATEMENT_BYTES; (*at)++) {
         (void)shard_read_field(p->line[*at].at, &key);
-        dr_str_addf(&values, "%s(%zu,", values.len > 0 ? "," : "", *at);
-        rc = shard_add_literal(&values, m->source, m->table.key[0], dr_str_text(&key), err);
-        dr_str_addc(&values, ')');
+        dr_str_addf(&x->text, "%s(%zu,", *at > from ? "," : "", *at);
+        shard_add_literal(x, m->table.key[0], dr_str_text(&key));
+        dr_str_addc(&x->text, ')');
     }
-    DR_TRY(rc);
-    return sql_shard_exec(m->source->db, NULL, err,
-                          "INSERT INTO \"" SQL_SHARD_ROUTER "%s\" VALUES %s", m->id->name,
-                          values.data);
+    return dr_sql_send(x, NULL, NULL);
 }
 
 static enum dr_code ask_router(const struct dr_shard_spread *x, const struct sql_shard_move *m,
                                struct shard_parcel *p, struct dr_err *err)
 {
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(m->source->db, NULL, err);
     DR_AUTO(str) struct dr_str query = {0};
     for (uint32_t s = 0; s < x->to->shard_count; s++) {
         dr_str_addf(&query, "%sSELECT n, %u FROM \"" SQL_SHARD_ROUTER "%s\" PARTITION (p%u)",
                     s > 0 ? " UNION ALL " : "", s, m->id->name, s);
     }
     for (size_t at = 0; at < p->count;) {
-        DR_TRY(fill_router(m, p, &at, err));
-        DR_TRY(dr_sqldb_query(m->source->db, query.data, NULL, 0, take_partition, p, err));
+        DR_TRY(fill_router(&sql, m, p, &at));
+        DR_TRY(dr_sql_each(&sql, take_partition, p, "%s", query.data));
     }
     return DR_OK;
 }
@@ -220,19 +217,14 @@ enum dr_code shard_parcel_read(const struct dr_shard_spread *x, const struct sql
                                const char *fields, const char *from, uint64_t bytes_max,
                                struct shard_parcel *out, struct dr_err *err)
 {
-    const char *route = route_field(x, m);
-    char *select = route == NULL
-                       ? NULL
-                       : dr_asprintf("SELECT %s AS drover_route, %s FROM %s", route, fields, from);
+    DR_AUTO(free)
+    char *select =
+        dr_asprintf("SELECT %s AS drover_route, %s FROM %s", route_field(x, m), fields, from);
     const struct dr_sqldb_pipe pipe = {.select = select,
                                        .has_generated = m->table.has_generated,
                                        .bytes_max = bytes_max,
                                        .lines = &out->text};
-    enum dr_code rc = select == NULL
-                          ? dr_fail_nomem(err)
-                          : dr_sqldb_pipe(m->source->db, NULL, NULL, 0, &pipe, &out->piped, err);
-    dr_free(select);
-    DR_TRY(rc);
+    DR_TRY(dr_sqldb_pipe(m->source->db, NULL, NULL, 0, &pipe, &out->piped, err));
     if (out->piped.is_over) {
         return DR_OK;
     }

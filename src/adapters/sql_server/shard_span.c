@@ -3,21 +3,27 @@
 #include "adapters/sql_server/shard_private.h"
 
 struct view {
-    struct sql_store *s;
+    struct dr_sql_script sql;
     struct sql_shard_table table;
     struct sql_shard_range range;
 };
+
+static void dr_auto_view(struct view *v)
+{
+    dr_sql_script_fini(&v->sql);
+}
 
 /* All tables are read with the columns of the first one. */
 static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_span *span,
                               struct view *v, struct dr_err *err)
 {
-    *v = (struct view){.s = p->impl};
+    const struct sql_store *s = p->impl;
+    v->sql = dr_sql_script(s->db, span->arena, err);
     if (span->shape == NULL) {
-        DR_TRY(sql_shard_table_load(v->s, p->id.name, span->arena, &v->table, err));
+        DR_TRY(sql_shard_table_load(&v->sql, p->id.name, &v->table));
         span->shape = dr_arena_memdup(span->arena, &v->table, sizeof v->table);
     }
-    const char *quoted = sql_shard_place(v->s, span->arena, "", p->id.name);
+    const char *quoted = sql_shard_place(&v->sql, "", p->id.name);
     v->table = *(const struct sql_shard_table *)span->shape;
     v->table.quoted = quoted;
     DR_TRY(
@@ -28,9 +34,9 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
 static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span *span,
                            uint64_t rows_max, struct dr_err *err)
 {
-    struct view v;
+    DR_AUTO(view) struct view v = {0};
     DR_TRY(open_view(p, span, &v, err));
-    DR_TRY(shard_narrow_range(v.s, &v.table, rows_max, &v.range, err));
+    DR_TRY(shard_narrow_range(&v.sql, &v.table, rows_max, &v.range));
     return v.range.has_upto ? sql_shard_cursor_write(&v.table, v.range.upto, &span->upto, err)
                             : DR_OK;
 }
@@ -40,20 +46,19 @@ static enum dr_code sum(const struct dr_shard_place *p, struct dr_shard_span *sp
                         struct dr_shard_sum *total, struct dr_err *err)
 {
     enum { RECORD_HASH_VERSION = 140000 };
-    struct view v;
+    DR_AUTO(view) struct view v = {0};
     DR_TRY(open_view(p, span, &v, err));
-    const bool is_hashed = v.table.is_hashed && v.s->info->version >= RECORD_HASH_VERSION;
-    return shard_sum_range(v.s, &v.table, is_hashed, &v.range, total, err);
+    const bool is_hashed = v.table.is_hashed && v.sql.info->version >= RECORD_HASH_VERSION;
+    return shard_sum_range(&v.sql, &v.table, is_hashed, &v.range, total);
 }
 
 static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *span, bool is_log,
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err)
 {
-    struct view v;
-    const char *log =
-        sql_shard_place(p->impl, span->arena, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
+    DR_AUTO(view) struct view v = {0};
     DR_TRY(open_view(p, span, &v, err));
-    return shard_list_range(v.s, &v.table, is_log ? log : NULL, &v.range, rows_max, rows, err);
+    const char *log = sql_shard_place(&v.sql, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text);
+    return shard_list_range(&v.sql, &v.table, is_log ? log : NULL, &v.range, rows_max, rows);
 }
 
 static void print(const struct dr_cursor *cursor, struct dr_str *out)

@@ -50,19 +50,17 @@ static void list_nodes(struct batch *b)
  * a front may be a node too. */
 static enum dr_code lock_node(const struct batch *b, struct sql_store *node, struct dr_err *err)
 {
-    int64_t is_locked = 0;
-    DR_TRY(dr_sqldb_begin(node->db, err));
-    if (node->is_pg) {
-        DR_TRY(sql_shard_number(
-            node->db, &is_locked, err,
-            "SELECT 1 FROM pg_advisory_xact_lock(%s + %d), set_config('drover.pass', '%s', true)",
-            b->lock, node == b->m.source, b->m.id->owner));
-    } else {
-        DR_TRY(sql_shard_number(node->db, &is_locked, err,
-                                "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'",
-                                b->lock, node == b->m.source, LOCK_WAIT_S, b->m.id->owner));
-    }
-    return is_locked != 1 ? dr_fail(err, DR_BUSY, "another worker is copying the same rows")
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, node, err);
+    const bool is_source = node == b->m.source;
+    dr_sql_begin(&x);
+    const int64_t is_locked =
+        x.is_pg ? dr_sql_number(&x,
+                                "SELECT 1 FROM pg_advisory_xact_lock(%s + %d), "
+                                "set_config('drover.pass', '%s', true)",
+                                b->lock, is_source, b->m.id->owner)
+                : dr_sql_number(&x, "SELECT GET_LOCK(CONCAT(%s, %d), %d), @drover_pass := '%s'",
+                                b->lock, is_source, LOCK_WAIT_S, b->m.id->owner);
+    return is_locked != 1 ? dr_sql_fail(&x, DR_BUSY, "another worker is copying the same rows")
                           : DR_OK;
 }
 
@@ -71,11 +69,10 @@ static void unlock_nodes(const struct batch *b)
     for (uint32_t i = 0; i < b->node_count; i++) {
         struct sql_store *node = b->node[i];
         dr_sqldb_rollback(node->db);
-        if (!node->is_pg && dr_sqldb_is_alive(node->db) &&
-            sql_shard_exec(node->db, NULL, NULL,
-                           "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL", b->lock,
-                           node == b->m.source) != DR_OK) {
-            continue; /* the connection is lost, and both with it */
+        if (!node->is_pg && dr_sqldb_is_alive(node->db)) { /* else both are gone already */
+            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, node, NULL);
+            dr_sql_exec(&x, "DO RELEASE_LOCK(CONCAT(%s, %d)), @drover_pass := NULL", b->lock,
+                        node == b->m.source);
         }
     }
 }
@@ -84,25 +81,23 @@ static void unlock_nodes(const struct batch *b)
  * is so when every unique index includes the shard key. */
 static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
 {
-    struct sql_store *s = b->m.source;
-    const char *table =
-        sql_shard_literal(s, b->m.arena, s->is_pg ? b->m.table.quoted : b->m.id->name);
-    const char *key = sql_shard_literal(s, b->m.arena, b->m.table.key[0]->name);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, b->m.source, err);
+    const char *table = dr_sql_literal(&x, x.is_pg ? b->m.table.quoted : b->m.id->name);
+    const char *key = dr_sql_literal(&x, b->m.table.key[0]->name);
     int64_t is_loose = 0;
-    enum dr_code rc = DR_OK;
     if (dr_shard_spread_merges(b->x)) {
-        rc = sql_shard_number(
-            s->db, &is_loose, err,
-            s->is_pg ? "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid "
-                       "WHERE indrelid = %s::regclass AND attname = %s AND indisunique "
-                       "AND attnum <> ALL ((indkey::int2[])[0:indnkeyatts - 1])"
-                     : "SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = "
-                       "DATABASE() AND TABLE_NAME = %s AND NOT NON_UNIQUE GROUP BY "
-                       "INDEX_NAME HAVING NOT MAX(COLUMN_NAME = %s AND SUB_PART IS NULL)",
+        is_loose = dr_sql_number(
+            &x,
+            x.is_pg ? "SELECT 1 FROM pg_index JOIN pg_attribute ON attrelid = indrelid "
+                      "WHERE indrelid = %s::regclass AND attname = %s AND indisunique "
+                      "AND attnum <> ALL ((indkey::int2[])[0:indnkeyatts - 1])"
+                    : "SELECT 1 FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = "
+                      "DATABASE() AND TABLE_NAME = %s AND NOT NON_UNIQUE GROUP BY "
+                      "INDEX_NAME HAVING NOT MAX(COLUMN_NAME = %s AND SUB_PART IS NULL)",
             table, key);
     }
     b->may_displace = is_loose == 0;
-    return rc;
+    return x.rc;
 }
 
 /* ---- reading ---- */
@@ -110,7 +105,7 @@ static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
 static const char *key_fields(const struct batch *b)
 {
     const char *fields = "";
-    for (uint32_t i = 0; fields != NULL && i < b->m.table.key_count; i++) {
+    for (uint32_t i = 0; i < b->m.table.key_count; i++) {
         fields = dr_arena_printf(b->m.arena, "%s%s%s", fields, i > 0 ? ", " : "",
                                  b->m.table.key[i]->key_text);
     }
@@ -123,9 +118,7 @@ static enum dr_code read_parcel(struct batch *b, struct shard_parcel *p, const s
     const char *fields = p == &b->keys ? key_fields(b) : b->m.table.select;
     uint64_t bytes_max =
         b->x->budget->bytes_max < BATCH_BYTES_MAX ? b->x->budget->bytes_max : BATCH_BYTES_MAX;
-    if (fields == NULL) {
-        return dr_fail_nomem(err);
-    }
+
     return shard_parcel_read(b->x, &b->m, fields, from->data,
                              p == &b->keys || items == 1 ? UINT64_MAX : bytes_max, p, err);
 }
@@ -133,15 +126,15 @@ static enum dr_code read_parcel(struct batch *b, struct shard_parcel *p, const s
 static enum dr_code read_range(struct batch *b, uint64_t rows, struct dr_err *err)
 {
     const struct sql_shard_move *m = &b->m;
-    DR_AUTO(str) struct dr_str from = {0};
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, m->source, err);
     b->range.has_upto = false;
-    DR_TRY(shard_narrow_range(m->source, &m->table, rows, &b->range, err));
-    dr_str_addf(&from, m->source->is_pg ? "ONLY %s" : "%s FORCE INDEX (PRIMARY)", m->table.quoted);
-    DR_TRY(sql_shard_add_range(&from, m->source, &m->table, &b->range, err));
+    DR_TRY(shard_narrow_range(&x, &m->table, rows, &b->range));
+    dr_str_addf(&x.text, "%s%s%s", x.syntax->only, m->table.quoted, x.syntax->force_primary);
+    DR_TRY(sql_shard_add_range(&x, &m->table, &b->range));
     if (b->is_second_try) {
-        DR_TRY(read_parcel(b, &b->keys, &from, rows, err));
+        DR_TRY(read_parcel(b, &b->keys, &x.text, rows, err));
     }
-    DR_TRY(read_parcel(b, &b->rows, &from, rows, err));
+    DR_TRY(read_parcel(b, &b->rows, &x.text, rows, err));
     return shard_parcel_check(b->x, m, &b->rows, err);
 }
 
@@ -153,10 +146,9 @@ static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err
         return DR_OK;
     }
     shard_entries_add_keys(&from, &b->taken, false);
-    enum dr_code rc = read_parcel(b, &b->keys, &from, entries, err);
+    DR_TRY(read_parcel(b, &b->keys, &from, entries, err));
     dr_str_clear(&from);
     shard_entries_add_rows(&from, &b->taken);
-    DR_TRY(rc);
     return read_parcel(b, &b->rows, &from, entries, err);
 }
 
@@ -166,15 +158,15 @@ static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err
 static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard_place *p,
                                     struct dr_err *err)
 {
-    const struct sql_store *to = p->impl;
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, p->impl, err);
     const char *filter = shard_route_filter(b->x, &b->m);
-    const char *place = sql_shard_place(to, b->m.arena, "", p->id.name);
+    const char *place = sql_shard_place(&x, "", p->id.name);
     if (filter == NULL) {
         return dr_fail(
             err, DR_CONFLICT,
             "the shard was truncated, which cannot be repeated on shards that have other rows too");
     }
-    return sql_shard_exec(to->db, NULL, err, "DELETE FROM %s WHERE %s", place, filter);
+    return dr_sql_exec(&x, "DELETE FROM %s WHERE %s", place, filter);
 }
 
 static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr_shard_place *p,
@@ -184,23 +176,23 @@ static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr
     struct sql_shard_move m = b->m;
     const bool is_reached =
         b->x->from->shard_count != b->x->to->shard_count || shard == b->x->shard;
-    enum dr_code rc = b->taken.is_truncated && is_reached ? repeat_truncate(b, p, err) : DR_OK;
+    if (b->taken.is_truncated && is_reached) {
+        DR_TRY(repeat_truncate(b, p, err));
+    }
     m.id = &p->id;
     m.target[m.target_count++] = to;
-    if (rc == DR_OK && b->keys.count > 0) {
-        rc = shard_deliver_keys(&m, to, b->keys.first[shard], err);
+    if (b->keys.count > 0) {
+        DR_TRY(shard_deliver_keys(&m, to, b->keys.first[shard], err));
     }
-    if (rc == DR_OK && b->rows.count > 0 && b->rows.first[shard] != NULL) {
-        rc = shard_deliver_rows(&m, to, &b->rows, shard, b->is_second_try && b->may_displace, err);
+    if (b->rows.count > 0 && b->rows.first[shard] != NULL) {
+        DR_TRY(
+            shard_deliver_rows(&m, to, &b->rows, shard, b->is_second_try && b->may_displace, err));
     }
     /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
-    if (rc == DR_OK && to->is_pg && is_reached && b->x->to->route != NULL && !b->range.has_upto) {
-        rc = sql_shard_sync_numbers(&m, err);
+    if (to->is_pg && is_reached && b->x->to->route != NULL && !b->range.has_upto) {
+        DR_TRY(sql_shard_sync_numbers(&m, err));
     }
-    if (rc != DR_OK) {
-        dr_wrap(err, "target %s", p->id.name);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code write_all(struct batch *b, struct dr_err *err)
@@ -208,7 +200,11 @@ static enum dr_code write_all(struct batch *b, struct dr_err *err)
     const struct dr_shard_layout *to = b->x->to;
     for (uint32_t s = 0; s < to->shard_count; s++) {
         for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            DR_TRY(write_place(b, s, &to->shard[s].place[i], err));
+            const enum dr_code rc = write_place(b, s, &to->shard[s].place[i], err);
+            if (rc != DR_OK) {
+                dr_wrap(err, "target %s", to->shard[s].place[i].id.name);
+                return rc;
+            }
         }
     }
     for (uint32_t i = 0; i < b->node_count; i++) {
@@ -222,20 +218,13 @@ static enum dr_code write_all(struct batch *b, struct dr_err *err)
 
 static enum dr_code try_batch(struct batch *b, uint64_t items, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     shard_parcel_fini(&b->keys);
     shard_parcel_fini(&b->rows);
-    for (uint32_t i = 0; rc == DR_OK && i < b->node_count; i++) {
-        rc = lock_node(b, b->node[i], err);
+    for (uint32_t i = 0; i < b->node_count; i++) {
+        DR_TRY(lock_node(b, b->node[i], err));
     }
-    if (rc == DR_OK) {
-        rc = b->taken.log == NULL ? read_range(b, items, err) : read_logged(b, items, err);
-    }
-    if (rc == DR_OK && !b->rows.piped.is_over) {
-        rc = write_all(b, err);
-    }
-    unlock_nodes(b);
-    return rc;
+    DR_TRY(b->taken.log == NULL ? read_range(b, items, err) : read_logged(b, items, err));
+    return b->rows.piped.is_over ? DR_OK : write_all(b, err);
 }
 
 /* Tries again with half the rows if they are too large, and once more if others are in the way. */
@@ -243,41 +232,35 @@ static enum dr_code run_batch(struct batch *b, uint64_t items, struct dr_err *er
 {
     list_nodes(b);
     DR_TRY(shard_route_prepare(b->x, &b->m, err));
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK) {
-        rc = try_batch(b, items, err);
+    for (;;) {
+        const enum dr_code rc = try_batch(b, items, err);
+        unlock_nodes(b);
         if (rc == DR_EXISTS && !b->is_second_try) {
             b->is_second_try = true;
-            rc = find_may_displace(b, err);
+            DR_TRY(find_may_displace(b, err));
+        } else if (rc == DR_OK && b->rows.piped.is_over) {
+            items /= 2;
         } else {
-            DR_TRY(rc);
-            if (b->rows.piped.is_over) {
-                items /= 2;
-            } else {
-                break;
-            }
+            return rc;
         }
     }
-    return rc;
 }
 
-static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, struct dr_err *err)
+static void batch_init(struct batch *b, struct dr_shard_spread *x)
 {
     const struct dr_shard_place *source = x->from->shard[x->shard].place;
     struct sql_store *s = source->impl;
     *b = (struct batch){
         .x = x, .m = {.source = s, .id = &source->id, .arena = dr_arena_create(ARENA_BYTES)}};
     b->taken.m = &b->m;
-    if (b->m.arena != NULL) { /* two nodes may be on one server */
-        b->lock = dr_arena_printf(b->m.arena,
-                                  s->is_pg ? "hashtextextended(current_schema() || ' %s %s', 0)"
-                                           : "MD5(CONCAT(DATABASE(), ' %s %s'))",
-                                  source->id.owner, source->id.name);
-    }
-    return b->lock == NULL ? dr_fail_nomem(err) : DR_OK;
+    /* Two nodes may be on one server. */
+    b->lock = dr_arena_printf(b->m.arena,
+                              s->is_pg ? "hashtextextended(current_schema() || ' %s %s', 0)"
+                                       : "MD5(CONCAT(DATABASE(), ' %s %s'))",
+                              source->id.owner, source->id.name);
 }
 
-static void end_batch(struct batch *b)
+static void dr_auto_spread_batch(struct batch *b)
 {
     shard_parcel_fini(&b->keys);
     shard_parcel_fini(&b->rows);
@@ -287,62 +270,44 @@ static void end_batch(struct batch *b)
 
 enum dr_code shard_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err)
 {
-    struct batch b;
+    DR_AUTO(spread_batch) struct batch b = {0};
     struct dr_budget budget = *x->budget;
     const dr_mono_ms begun = dr_mono_now();
     budget.bytes_max =
         budget.bytes_max < BATCH_BYTES_MAX / 2 ? budget.bytes_max : BATCH_BYTES_MAX / 2;
     budget.ms_max = UINT32_MAX; /* the worker's pace allows for the round trips to all nodes */
-    enum dr_code rc = begin_batch(&b, x, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_need(b.m.source, b.m.id, SQL_SHARD, false, b.m.arena, &b.m.shard, err);
+    batch_init(&b, x);
+    DR_AUTO(script) struct dr_sql_script sql = sql_shard_script(&b.m, b.m.source, err);
+    DR_TRY(sql_shard_need(&sql, b.m.id, SQL_SHARD, false, &b.m.shard));
+    DR_TRY(sql_shard_table_load(&sql, b.m.id->name, &b.m.table));
+    DR_TRY(sql_shard_cursor_read(cursor, &b.m.table, b.range.after, &b.range.has_after, err));
+    DR_TRY(run_batch(&b, sql_shard_plan_rows(b.m.source, b.m.id, &budget), err));
+    if (b.range.has_upto) {
+        DR_TRY(sql_shard_cursor_write(&b.m.table, b.range.upto, cursor, err));
     }
-    if (rc == DR_OK) {
-        rc = sql_shard_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
-    }
-    if (rc == DR_OK) {
-        rc = sql_shard_cursor_read(cursor, &b.m.table, b.range.after, &b.range.has_after, err);
-    }
-    if (rc == DR_OK) {
-        rc = run_batch(&b, sql_shard_plan_rows(b.m.source, b.m.id, &budget), err);
-    }
-    if (rc == DR_OK && b.range.has_upto) {
-        rc = sql_shard_cursor_write(&b.m.table, b.range.upto, cursor, err);
-    }
-    if (rc == DR_OK) {
-        shard_note_pace(b.m.source, &b.rows.piped, dr_mono_now() - begun);
-        x->items = b.rows.piped.rows;
-        x->bytes = b.rows.piped.bytes;
-        x->is_end = !b.range.has_upto;
-    }
-    end_batch(&b);
-    return rc;
+    shard_note_pace(b.m.source, &b.rows.piped, dr_mono_now() - begun);
+    x->items = b.rows.piped.rows;
+    x->bytes = b.rows.piped.bytes;
+    x->is_end = !b.range.has_upto;
+    return DR_OK;
 }
 
 enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err)
 {
-    struct batch b;
+    DR_AUTO(spread_batch) struct batch b = {0};
     const uint64_t entries =
         x->budget->items_max < ENTRIES_MAX ? x->budget->items_max : ENTRIES_MAX;
-    enum dr_code rc = begin_batch(&b, x, err);
-    if (rc == DR_OK) {
-        b.taken.log =
-            sql_shard_place(b.m.source, b.m.arena, SQL_SHARD_LOG, dr_shard_short_name(b.m.id).text);
-        rc = shard_entries_left(&b.taken, &x->left, err);
+    x->items = 0;
+    batch_init(&b, x);
+    DR_AUTO(script) struct dr_sql_script sql = sql_shard_script(&b.m, b.m.source, err);
+    b.taken.log = sql_shard_place(&sql, SQL_SHARD_LOG, dr_shard_short_name(b.m.id).text);
+    DR_TRY(shard_entries_left(&b.taken, &x->left, err));
+    if (x->left > 0) {
+        DR_TRY(sql_shard_table_load(&sql, b.m.id->name, &b.m.table));
+        DR_TRY(run_batch(&b, entries == 0 ? 1 : entries, err));
+        DR_TRY(shard_entries_forget(&b.taken, err));
+        DR_TRY(shard_entries_left(&b.taken, &x->left, err));
     }
-    if (rc == DR_OK && x->left > 0) {
-        rc = sql_shard_table_load(b.m.source, b.m.id->name, b.m.arena, &b.m.table, err);
-        if (rc == DR_OK) {
-            rc = run_batch(&b, entries == 0 ? 1 : entries, err);
-        }
-        if (rc == DR_OK) {
-            rc = shard_entries_forget(&b.taken, err);
-        }
-        if (rc == DR_OK) {
-            rc = shard_entries_left(&b.taken, &x->left, err);
-        }
-    }
-    x->items = rc == DR_OK ? b.taken.entries : 0;
-    end_batch(&b);
-    return rc;
+    x->items = b.taken.entries;
+    return DR_OK;
 }

@@ -5,34 +5,7 @@
 
 #include "adapters/sql_server/shard_private.h"
 
-enum { COLUMNS_MAX = 4096 };
-
-struct sql_shard_column *sql_shard_new_column(struct sql_shard_table *t)
-{
-    uint32_t n = t->column_count;
-    if (n == COLUMNS_MAX) {
-        return NULL;
-    }
-    if (n == 0 || (n & (n - 1)) == 0) {
-        struct sql_shard_column *grown =
-            dr_arena_alloc(t->arena, (n == 0 ? 1 : n * 2) * sizeof *grown);
-        if (n > 0) {
-            memcpy(grown, t->column, n * sizeof *grown);
-        }
-        t->column = grown;
-    }
-    t->column[n] = (struct sql_shard_column){.before = "", .behind = ""};
-    t->column_count++;
-    return &t->column[n];
-}
-
-static void keep_text(struct dr_arena *a, struct dr_str *from, const char **out)
-{
-    *out = dr_arena_strdup(a, dr_str_text(from));
-    dr_str_clear(from);
-}
-
-static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
+static enum dr_code make_lists(struct dr_sql_script *x, struct sql_shard_table *t)
 {
     DR_AUTO(str) struct dr_str columns = {0};
     DR_AUTO(str) struct dr_str select = {0};
@@ -48,31 +21,31 @@ static enum dr_code make_lists(struct sql_shard_table *t, struct dr_err *err)
             dr_str_addf(&select, "%s%s", select.len > 0 ? ", " : "", c->select);
         }
     }
-    keep_text(t->arena, &columns, &t->columns);
-    keep_text(t->arena, &select, &t->select);
+    t->columns = dr_sql_keep(x, &columns);
+    t->select = dr_sql_keep(x, &select);
     for (uint32_t i = 0; i < t->key_count; i++) {
         if (t->key[i] == NULL) {
-            return dr_fail(err, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
+            return dr_sql_fail(x, DR_REFUSED, "%s: the primary key cannot be read", t->quoted);
         }
         dr_str_addf(&columns, "%s%s", i > 0 ? ", " : "", t->key[i]->quoted);
     }
-    keep_text(t->arena, &columns, &t->keys);
+    t->keys = dr_sql_keep(x, &columns);
     return DR_OK;
 }
 
-enum dr_code sql_shard_table_load(struct sql_store *s, const char *table, struct dr_arena *a,
-                                  struct sql_shard_table *out, struct dr_err *err)
+enum dr_code sql_shard_table_load(struct dr_sql_script *x, const char *table,
+                                  struct sql_shard_table *out)
 {
-    *out = (struct sql_shard_table){.arena = a, .quoted = sql_shard_place(s, a, "", table)};
-    DR_TRY(s->is_pg ? sql_shard_load_postgres(s, table, out, err)
-                    : sql_shard_load_mariadb(s, table, out, err));
+    *out = (struct sql_shard_table){.arena = x->arena, .quoted = sql_shard_place(x, "", table)};
+    DR_TRY(x->is_pg ? sql_shard_load_postgres(x, table, out)
+                    : sql_shard_load_mariadb(x, table, out));
     if (out->column_count == 0) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no table %s", out->quoted);
+        return dr_sql_fail(x, DR_NOT_FOUND, "there is no table %s", out->quoted);
     }
-    DR_TRY(make_lists(out, err));
+    DR_TRY(make_lists(x, out));
     if (out->key_count == 0) {
-        return dr_fail(err, DR_REFUSED, "%s has no primary key of at most %d columns", out->quoted,
-                       SQL_SHARD_KEYS_MAX);
+        return dr_sql_fail(x, DR_REFUSED, "%s has no primary key of at most %d columns",
+                           out->quoted, SQL_SHARD_KEYS_MAX);
     }
     return DR_OK;
 }
@@ -103,70 +76,69 @@ void sql_shard_add_keys(struct dr_str *to, const struct sql_shard_table *t, cons
 }
 
 /* A cursor's text goes into a statement, so it is validated or escaped first. */
-enum dr_code shard_add_literal(struct dr_str *to, const struct sql_store *s,
-                               const struct sql_shard_column *c, const char *text,
-                               struct dr_err *err)
+enum dr_code shard_add_literal(struct dr_sql_script *x, const struct sql_shard_column *c,
+                               const char *text)
 {
     static const char *const allowed[] = {
         [SQL_SHARD_PLAIN] = "0123456789+-.eE", [SQL_SHARD_HEX] = "0123456789ABCDEF"};
-    if (c->kind != SQL_SHARD_QUOTED) {
-        if (text[strspn(text, allowed[c->kind])] != '\0' ||
-            (c->kind == SQL_SHARD_PLAIN && !*text)) {
-            return dr_fail(err, DR_CORRUPT, "the cursor holds no value of column %s", c->quoted);
-        }
-        dr_str_addf(to, "%s%s%s", c->before, text, c->behind);
-        return DR_OK;
+    if (c->kind == SQL_SHARD_QUOTED) {
+        dr_sql_quote_text(&x->text, x->dialect, text);
+    } else if (text[strspn(text, allowed[c->kind])] != '\0' ||
+               (c->kind == SQL_SHARD_PLAIN && !*text)) {
+        dr_sql_fail(x, DR_CORRUPT, "the cursor holds no value of column %s", c->quoted);
+    } else {
+        dr_str_addf(&x->text, "%s%s%s", c->before, text, c->behind);
     }
-    dr_str_addc(to, '\'');
-    for (; *text != '\0'; text++) {
-        if (*text == '\'' || (*text == '\\' && !s->is_pg)) {
-            dr_str_addc(to, *text);
-        }
-        dr_str_addc(to, *text);
-    }
-    dr_str_addc(to, '\'');
-    return DR_OK;
+    return x->rc;
 }
 
 /* (a > x OR (a = x AND b > y)), because MariaDB does not use an index range for a row comparison.
  */
-static enum dr_code add_nested(struct dr_str *to, const struct sql_store *s,
-                               const struct sql_shard_table *t, bool is_above, char *const *text,
-                               struct dr_err *err)
+static void add_nested(struct dr_sql_script *x, const struct sql_shard_table *t, bool is_above,
+                       const char *const *text)
 {
-    enum dr_code rc = DR_OK;
-    dr_str_addc(to, '(');
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
+    dr_str_addc(&x->text, '(');
+    for (uint32_t i = 0; i < t->key_count; i++) {
         bool is_last = i + 1 == t->key_count;
-        dr_str_addf(to, "%s(", i > 0 ? " OR " : "");
-        for (uint32_t k = 0; rc == DR_OK && k < i; k++) {
-            dr_str_addf(to, "%s = ", t->key[k]->quoted);
-            rc = shard_add_literal(to, s, t->key[k], text[k], err);
-            dr_str_add(to, " AND ");
+        dr_str_addf(&x->text, "%s(", i > 0 ? " OR " : "");
+        for (uint32_t k = 0; k < i; k++) {
+            dr_str_addf(&x->text, "%s = ", t->key[k]->quoted);
+            shard_add_literal(x, t->key[k], text[k]);
+            dr_str_add(&x->text, " AND ");
         }
-        dr_str_addf(to, "%s %s ", t->key[i]->quoted, is_above ? ">" : is_last ? "<=" : "<");
-        if (rc == DR_OK) {
-            rc = shard_add_literal(to, s, t->key[i], text[i], err);
-        }
-        dr_str_addc(to, ')');
+        dr_str_addf(&x->text, "%s %s ", t->key[i]->quoted, is_above ? ">" : is_last ? "<=" : "<");
+        shard_add_literal(x, t->key[i], text[i]);
+        dr_str_addc(&x->text, ')');
     }
-    dr_str_addc(to, ')');
-    return rc;
+    dr_str_addc(&x->text, ')');
 }
 
-enum dr_code sql_shard_add_bound(struct dr_str *to, const struct sql_store *s,
-                                 const struct sql_shard_table *t, bool is_above, char *const *text,
-                                 struct dr_err *err)
+/* "(keys) > (texts)", or "<=". */
+static void add_bound(struct dr_sql_script *x, const struct sql_shard_table *t, bool is_above,
+                      const char *const *text)
 {
-    enum dr_code rc = DR_OK;
-    if (!s->is_pg) {
-        return add_nested(to, s, t, is_above, text, err);
+    if (!x->is_pg) {
+        add_nested(x, t, is_above, text);
+        return;
     }
-    dr_str_addf(to, "(%s) %s (", t->keys, is_above ? ">" : "<=");
-    for (uint32_t i = 0; rc == DR_OK && i < t->key_count; i++) {
-        dr_str_add(to, i > 0 ? ", " : "");
-        rc = shard_add_literal(to, s, t->key[i], text[i], err);
+    dr_str_addf(&x->text, "(%s) %s (", t->keys, is_above ? ">" : "<=");
+    for (uint32_t i = 0; i < t->key_count; i++) {
+        dr_str_add(&x->text, i > 0 ? ", " : "");
+        shard_add_literal(x, t->key[i], text[i]);
     }
-    dr_str_addc(to, ')');
-    return rc;
+    dr_str_addc(&x->text, ')');
+}
+
+enum dr_code sql_shard_add_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                                 const struct sql_shard_range *range)
+{
+    if (range->has_after) {
+        dr_str_add(&x->text, " WHERE ");
+        add_bound(x, t, true, range->after);
+    }
+    if (range->has_upto) {
+        dr_str_add(&x->text, range->has_after ? " AND " : " WHERE ");
+        add_bound(x, t, false, range->upto);
+    }
+    return x->rc;
 }

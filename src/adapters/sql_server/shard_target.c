@@ -9,39 +9,38 @@
 
 enum { ARENA_BYTES = 64 * 1024 };
 
+struct dr_sql_script sql_shard_script(const struct sql_shard_move *m, const struct sql_store *node,
+                                      struct dr_err *err)
+{
+    return dr_sql_script(node->db, m->arena, err);
+}
+
 static enum dr_code begin_target(struct sql_shard_move *m, struct sql_store *to, struct dr_err *err)
 {
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
     struct sql_shard_thing t;
-    int64_t unused = 0;
-    enum dr_code rc = dr_sqldb_begin(to->db, err);
-    if (rc == DR_OK) {
-        rc = sql_shard_need(to, m->id, SQL_SHARD, true, m->arena, &t, err);
-    }
-    if (rc != DR_OK) {
+    dr_sql_begin(&x);
+    if (sql_shard_need(&x, m->id, SQL_SHARD, true, &t) != DR_OK) {
         dr_wrap(err, "target");
-        return rc;
+        return x.rc;
     }
-    bool is_fenced = false;
-    bool is_some = false;
-    bool is_other = m->operation != NULL && strcmp(t.operation, m->operation) != 0;
     /* A copy could overwrite newer rows, so it never goes to a shard that takes writes. */
-    if (is_other) {
-        DR_TRY(sql_shard_trigger_look(to, m->id->name, SQL_SHARD_FENCE, &is_fenced, &is_some, err));
-    }
-    if (is_other && !is_fenced) {
-        return dr_fail(err, DR_REFUSED,
-                       "target %s was made by operation %s, not by this one: its rows are in use",
-                       t.quoted, t.operation);
+    if (m->operation != NULL && strcmp(t.operation, m->operation) != 0 &&
+        sql_shard_find_triggers(&x, m->id->name, SQL_SHARD_FENCE) != SQL_SHARD_ALL) {
+        dr_sql_fail(&x, DR_REFUSED,
+                    "target %s was made by operation %s, not by this one: its rows are in use",
+                    t.quoted, t.operation);
     }
     if (strcmp(t.made_of, m->shard.made_of) != 0) {
-        return dr_fail(err, DR_CONFLICT, "target %s is made of other columns than the source",
-                       t.quoted);
+        dr_sql_fail(&x, DR_CONFLICT, "target %s is made of other columns than the source",
+                    t.quoted);
     }
-    return to->is_pg ? sql_shard_number(to->db, &unused, err,
-                                        "SELECT 1 FROM (SELECT set_config('drover.pass', "
-                                        "'%s', true)) x",
-                                        m->id->owner)
-                     : sql_shard_exec(to->db, NULL, err, "SET @drover_pass = '%s'", m->id->owner);
+    if (!x.is_pg) {
+        return dr_sql_exec(&x, "SET @drover_pass = '%s'", m->id->owner);
+    }
+    dr_sql_number(&x, "SELECT 1 FROM (SELECT set_config('drover.pass', '%s', true)) x",
+                  m->id->owner);
+    return x.rc;
 }
 
 static enum dr_code begin_targets(struct sql_shard_move *m, struct dr_err *err)
@@ -65,8 +64,9 @@ enum dr_code sql_shard_move_begin(struct sql_shard_move *m, void *source, void *
     for (uint32_t i = 0; i < target_count; i++) {
         m->target[i] = target[i];
     }
-    DR_TRY(sql_shard_need(m->source, id, SQL_SHARD, false, m->arena, &m->shard, err));
-    DR_TRY(sql_shard_table_load(m->source, id->name, m->arena, &m->table, err));
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->source, err);
+    DR_TRY(sql_shard_need(&x, id, SQL_SHARD, false, &m->shard));
+    DR_TRY(sql_shard_table_load(&x, id->name, &m->table));
     return begin_targets(m, err);
 }
 
@@ -94,9 +94,9 @@ void sql_shard_move_end(struct sql_shard_move *m)
         struct sql_store *to = m->target[i];
         dr_sqldb_rollback(to->db);
         /* A new connection has no such variable; PostgreSQL's went with the transaction. */
-        if (!to->is_pg && dr_sqldb_is_alive(to->db) &&
-            sql_shard_exec(to->db, NULL, NULL, "SET @drover_pass = NULL") != DR_OK) {
-            continue; /* the connection is lost, and the variable with it */
+        if (!to->is_pg && dr_sqldb_is_alive(to->db)) {
+            DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, NULL);
+            dr_sql_command(&x, "SET @drover_pass = NULL");
         }
     }
     dr_arena_destroy(m->arena);
@@ -121,63 +121,65 @@ enum dr_code sql_shard_pipe(struct sql_shard_move *m, const char *select, const 
 
 /* ---- numbers given away ---- */
 
-static enum dr_code sync_sequences(struct sql_shard_move *m, struct dr_err *err)
+static enum dr_code advance_sequence(struct sql_shard_move *m, const struct sql_store *to,
+                                     const char *column, const char *last, struct dr_err *err)
 {
-    for (uint32_t i = 0; i < m->table.column_count; i++) {
-        const struct sql_shard_column *c = &m->table.column[i];
-        char *last = NULL;
-        if (c->sequence == NULL) {
-            continue;
-        }
-        DR_TRY(sql_shard_text(m->source->db, m->arena, &last, err,
-                              "SELECT last_value::text FROM %s WHERE is_called", c->sequence));
-        for (uint32_t k = 0; last != NULL && k < m->target_count; k++) {
-            int64_t unused = 0;
-            const struct sql_store *to = m->target[k];
-            char *place = sql_shard_place(to, m->arena, "", m->id->name);
-            char *table = sql_shard_literal(to, m->arena, place);
-            char *column = sql_shard_literal(to, m->arena, c->name);
-            char *sequence = NULL;
-            DR_TRY(sql_shard_text(to->db, m->arena, &sequence, err,
-                                  "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)", table,
-                                  column));
-            if (sequence != NULL) {
-                DR_TRY(sql_shard_number(
-                    to->db, &unused, err,
-                    "SELECT pg_catalog.setval(p.seqrelid::regclass, %s) FROM "
-                    "pg_catalog.pg_sequence p, %s q WHERE p.seqrelid = '%s'::regclass "
-                    "AND CASE WHEN p.seqincrement > 0 THEN q.last_value < %s ELSE "
-                    "q.last_value > %s END",
-                    last, sequence, sequence, last, last));
-            }
-        }
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *sequence = dr_sql_string(&x, "SELECT pg_catalog.pg_get_serial_sequence(%s, %s)",
+                                         dr_sql_literal(&x, sql_shard_place(&x, "", m->id->name)),
+                                         dr_sql_literal(&x, column));
+    if (sequence != NULL) {
+        dr_sql_number(&x,
+                      "SELECT pg_catalog.setval(p.seqrelid::regclass, %s) FROM "
+                      "pg_catalog.pg_sequence p, %s q WHERE p.seqrelid = '%s'::regclass "
+                      "AND CASE WHEN p.seqincrement > 0 THEN q.last_value < %s ELSE "
+                      "q.last_value > %s END",
+                      last, sequence, sequence, last, last);
     }
-    return DR_OK;
+    return x.rc;
 }
 
-#define COUNTER                                                                                    \
-    "SELECT CAST(COALESCE(AUTO_INCREMENT, 0) AS SIGNED) FROM information_schema.TABLES WHERE "     \
-    "TABLE_SCHEMA = %s AND TABLE_NAME = '%s'"
+static enum dr_code sync_sequences(struct sql_shard_move *m, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->source, err);
+    for (uint32_t i = 0; i < m->table.column_count; i++) {
+        const struct sql_shard_column *c = &m->table.column[i];
+        const char *last =
+            c->sequence == NULL
+                ? NULL
+                : dr_sql_string(&x, "SELECT last_value::text FROM %s WHERE is_called", c->sequence);
+        for (uint32_t k = 0; last != NULL && k < m->target_count; k++) {
+            DR_TRY(advance_sequence(m, m->target[k], c->name, last, err));
+        }
+    }
+    return x.rc;
+}
+
+static int64_t read_counter(struct dr_sql_script *x, const char *table)
+{
+    return dr_sql_number(
+        x,
+        "SELECT CAST(COALESCE(AUTO_INCREMENT, 0) AS SIGNED) FROM information_schema.TABLES WHERE "
+        "TABLE_SCHEMA = %s AND TABLE_NAME = '%s'",
+        dr_sql_literal(x, x->info->schema), table);
+}
 
 /* ALTER TABLE commits: to be called when the rows are committed. */
 static enum dr_code sync_counters(struct sql_shard_move *m, struct dr_err *err)
 {
-    int64_t next = 0;
-    const char *schema = sql_shard_literal(m->source, m->arena, m->source->info->schema);
-    DR_TRY(sql_shard_number(m->source->db, &next, err, COUNTER, schema, m->id->name));
+    DR_AUTO(script) struct dr_sql_script source = sql_shard_script(m, m->source, err);
+    const int64_t next = read_counter(&source, m->id->name);
     for (uint32_t i = 0; next > 1 && i < m->target_count; i++) {
-        struct sql_store *to = m->target[i];
-        int64_t there = 0;
-        const char *place = sql_shard_place(to, m->arena, "", m->id->name);
-        schema = sql_shard_literal(to, m->arena, to->info->schema);
-        DR_TRY(sql_shard_number(to->db, &there, err, COUNTER, schema, m->id->name));
-        if (there < next) {
-            DR_TRY(sql_shard_exec_within(to, sql_shard_lock_ms(m->id), err,
-                                         "ALTER TABLE %s AUTO_INCREMENT = %lld", place,
-                                         (long long)next));
+        DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->target[i], err);
+        if (read_counter(&x, m->id->name) < next) {
+            sql_shard_exec_within(&x, sql_shard_lock_ms(m->id),
+                                  dr_sql_format(&x, "ALTER TABLE %s AUTO_INCREMENT = %lld",
+                                                sql_shard_place(&x, "", m->id->name),
+                                                (long long)next));
         }
+        DR_TRY(x.rc);
     }
-    return DR_OK;
+    return source.rc;
 }
 
 enum dr_code sql_shard_sync_numbers(struct sql_shard_move *m, struct dr_err *err)
@@ -190,50 +192,49 @@ enum dr_code sql_shard_sync_numbers(struct sql_shard_move *m, struct dr_err *err
 enum dr_code sql_shard_stage_make(struct sql_shard_move *m, struct sql_store *to,
                                   struct dr_err *err)
 {
-    char *place = sql_shard_place(to, m->arena, "", m->id->name);
-    return sql_shard_exec(to->db, NULL, err,
-                          "CREATE TEMPORARY TABLE \"" SQL_SHARD_ROWS "%s\" ON COMMIT DROP AS "
-                          "SELECT %s FROM %s LIMIT 0",
-                          m->id->name, m->table.columns, place);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *place = sql_shard_place(&x, "", m->id->name);
+    return dr_sql_exec(&x,
+                       "CREATE TEMPORARY TABLE \"" SQL_SHARD_ROWS "%s\" ON COMMIT DROP AS "
+                       "SELECT %s FROM %s LIMIT 0",
+                       m->id->name, m->table.columns, place);
 }
 
 /* Deletes rows that have an incoming unique value under another key. They are outdated, and their
  * change is still in the log. */
-static enum dr_code clear_unique(struct sql_shard_move *m, struct sql_store *to, const char *place,
-                                 const struct sql_shard_unique *u, struct dr_err *err)
+static enum dr_code clear_unique(struct dr_sql_script *x, const struct sql_shard_move *m,
+                                 const char *place, const struct sql_shard_unique *u)
 {
     DR_AUTO(str) struct dr_str join = {0};
     const char *where = u->where == NULL ? "true" : u->where;
     for (uint32_t i = 1; i <= u->count; i++) {
         dr_str_addf(&join, "%sa.drover_e%u = b.drover_e%u", i > 1 ? " AND " : "", i, i);
     }
-    return sql_shard_exec(
-        to->db, NULL, err,
-        "DELETE FROM %s WHERE (%s) IN (SELECT %s FROM (SELECT %s, %s FROM %s WHERE "
-        "%s) a JOIN (SELECT %s FROM pg_temp.\"" SQL_SHARD_ROWS "%s\" WHERE %s) b ON %s)",
-        place, m->table.keys, m->table.keys, m->table.keys, u->expressions, place, where,
-        u->expressions, m->id->name, where, join.data);
+    return dr_sql_exec(x,
+                       "DELETE FROM %s WHERE (%s) IN (SELECT %s FROM (SELECT %s, %s FROM %s WHERE "
+                       "%s) a JOIN (SELECT %s FROM pg_temp.\"" SQL_SHARD_ROWS
+                       "%s\" WHERE %s) b ON %s)",
+                       place, m->table.keys, m->table.keys, m->table.keys, u->expressions, place,
+                       where, u->expressions, m->id->name, where, join.data);
 }
 
 enum dr_code sql_shard_stage_apply(struct sql_shard_move *m, struct sql_store *to, bool is_own_keys,
                                    struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str join = {0};
-    char *place = sql_shard_place(to, m->arena, "", m->id->name);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, to, err);
+    const char *place = sql_shard_place(&x, "", m->id->name);
     sql_shard_add_join(&join, &m->table, "t", "k");
     /* Without its size the planner would read the whole target for each handful of rows. */
-    DR_TRY(
-        sql_shard_exec(to->db, NULL, err, "ANALYZE pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name));
-    DR_TRY(sql_shard_exec(to->db, NULL, err, "DELETE FROM %s t USING pg_temp.\"%s%s\" k WHERE %s",
-                          place, is_own_keys ? SQL_SHARD_ROWS : SQL_SHARD_KEYS, m->id->name,
-                          join.data));
+    DR_TRY(dr_sql_exec(&x, "ANALYZE pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name));
+    DR_TRY(dr_sql_exec(&x, "DELETE FROM %s t USING pg_temp.\"%s%s\" k WHERE %s", place,
+                       is_own_keys ? SQL_SHARD_ROWS : SQL_SHARD_KEYS, m->id->name, join.data));
     for (uint32_t i = 0; i < m->table.unique_count; i++) {
-        DR_TRY(clear_unique(m, to, place, &m->table.unique[i], err));
+        DR_TRY(clear_unique(&x, m, place, &m->table.unique[i]));
     }
-    DR_TRY(sql_shard_exec(to->db, NULL, err,
-                          "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM "
-                          "pg_temp.\"" SQL_SHARD_ROWS "%s\"",
-                          place, m->table.columns, m->table.columns, m->id->name));
-    return sql_shard_exec(to->db, NULL, err, "DROP TABLE pg_temp.\"" SQL_SHARD_ROWS "%s\"",
-                          m->id->name);
+    DR_TRY(dr_sql_exec(&x,
+                       "INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM "
+                       "pg_temp.\"" SQL_SHARD_ROWS "%s\"",
+                       place, m->table.columns, m->table.columns, m->id->name));
+    return dr_sql_exec(&x, "DROP TABLE pg_temp.\"" SQL_SHARD_ROWS "%s\"", m->id->name);
 }

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "base/str.h"
-#include "sql/db/sqldb.h"
+#include "sql/db/script.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/batch.h"
 #include "sql/select/purge_spec.h"
@@ -153,64 +153,29 @@ struct sql_store {
     struct sql_store_ahead *ahead; /* rows of a table without a key (keyless.c), or NULL */
 };
 
-/* Text of a statement with the values to bind, in order. Values are borrowed. */
-struct sql_store_query {
-    struct dr_str text;
-    struct dr_value *bind;
-    uint32_t bind_count;
-    size_t bind_room;
-    bool is_pg;
-    const char *zone;     /* the statement runs in this time zone; NULL: UTC */
-    bool must_not_sort;   /* force PostgreSQL to follow the index */
-    bool returns_columns; /* of the table, which must come back in UTC */
-};
-
 struct sql_store_walk;
 
-/* ---- query.c ---- */
-void sql_store_query_init(struct sql_store_query *q, const struct sql_store *s);
-/* For a statement that holds the walk's expression: it runs in the expression's time zone. */
-void sql_store_query_init_in(struct sql_store_query *q, const struct sql_store *s,
-                             const struct sql_store_walk *w);
-void sql_store_query_fini(struct sql_store_query *q);
-void sql_store_query_clear(struct sql_store_query *q);
-void sql_store_bind(struct sql_store_query *q,
-                    const struct dr_value *v); /* adds the value, no text */
-void sql_store_add_value(struct sql_store_query *q, const struct sql_store_column *c,
+/* For statements that hold the walk's expression: they run in the expression's time zone. */
+struct dr_sql_script sql_store_script(const struct sql_store *s, const struct sql_store_walk *w,
+                                      struct dr_err *err);
+void sql_store_add_value(struct dr_sql_script *q, const struct sql_store_column *c,
                          const struct dr_value *v);
 /* "column < value", with any sign, in the order of the column's index. The value is not NULL. */
-void sql_store_add_compare(struct sql_store_query *q, const struct sql_store_column *c,
+void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                            const char *sign, const struct dr_value *v);
-void sql_store_add_equal(struct sql_store_query *q, const struct sql_store_column *c,
+void sql_store_add_equal(struct dr_sql_script *q, const struct sql_store_column *c,
                          const struct dr_value *v);
-enum dr_code sql_store_query_exec(struct sql_store *s, const struct sql_store_query *q,
-                                  uint64_t *affected, struct dr_err *err);
-enum dr_code sql_store_query_rows(struct sql_store *s, const struct sql_store_query *q,
-                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err);
-/* First value of the first row as a number; 0 when there is none. */
-enum dr_code sql_store_query_number(struct sql_store *s, const struct sql_store_query *q,
-                                    int64_t *out, struct dr_err *err);
-/* The same for fixed text with up to two text parameters (NULL: none). */
-enum dr_code sql_store_ask_number(struct dr_sqldb *db, const char *sql, const char *a,
-                                  const char *b, int64_t *out, bool *found_out, struct dr_err *err);
 struct dr_value sql_store_text(const char *text);
-int64_t sql_store_int(const struct dr_value *v);
-/* A text value copied to the arena; NULL for NULL. */
-char *sql_store_copy(struct dr_arena *a, const struct dr_value *v);
-bool sql_store_is(const struct dr_value *v, const char *text); /* ASCII case does not matter */
 char *sql_store_quote(struct dr_arena *a, const char *name);
 void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to);
 
 /* ---- zone.c: the time zone and the moment of an expression ---- */
 /* Whether the statement would show the column in local time without an offset. */
-bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_store_column *c);
+bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_column *c);
 /* Adds a column to the result, as a session in UTC would read it. */
-void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c);
-void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_store_column *c,
+void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c);
+void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v);
-enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_query *q,
-                                   uint64_t *affected, dr_sqldb_row_fn row, void *arg,
-                                   struct dr_err *err);
 /* Fixes the walk's expression at the server's present time. The caller owns *moment_out. */
 enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w, struct dr_arena *a,
                                   json_t **moment_out, struct dr_err *err);
@@ -223,6 +188,7 @@ enum dr_code sql_store_split_name(const char *collection, struct dr_arena *a, co
 enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,
                                  struct sql_store_table **out, struct dr_err *err);
 void sql_store_table_forget(struct sql_store *s, const char *collection);
+void sql_store_forget_tables(struct sql_store *s);
 void sql_store_table_destroy(struct sql_store_table *t);
 int sql_store_column_find(const struct sql_store_table *t,
                           const char *name); /* -1: no such column */
@@ -251,7 +217,7 @@ bool sql_store_has_subquery(const struct sql_store_walk *w);
 enum dr_code sql_store_filter_check(const struct sql_store_table *t, const struct dr_filter *f,
                                     struct dr_err *err);
 /* Adds "term AND term". The filter must have passed sql_store_filter_check. */
-void sql_store_add_filter(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_filter(struct dr_sql_script *q, const struct sql_store_table *t,
                           const struct dr_filter *f);
 
 /* ---- walk.c: order, scan, count ---- */
@@ -281,24 +247,23 @@ enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err
 /* Lists the rows that this index finds. NULL leaves the choice to the server. */
 void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x);
 /* Adds " WHERE " or " AND ". */
-void sql_store_add_and(struct sql_store_query *q, bool *is_first);
+void sql_store_add_and(struct dr_sql_script *q, bool *is_first);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */
-void sql_store_add_choice(struct sql_store_query *q, const struct sql_store_walk *w,
-                          bool *is_first);
+void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
 /* The same, without the rows that are held or could not be put back. */
-void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
+void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_walk *w,
                              bool *is_first);
 /* Adds range `number` (0 to ref_count - 1) of those after a position. False if it must be empty. */
-bool sql_store_add_behind(struct sql_store_query *q, const struct sql_store_walk *w,
+bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
                           const struct dr_value *at, uint32_t number, bool *is_first);
-void sql_store_add_order(struct sql_store_query *q, const struct sql_store_walk *w, bool is_down);
+void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down);
 /* " FROM table" with the index that is to be used, where the dialect can say so. */
-void sql_store_add_from(struct sql_store_query *q, const struct sql_store_walk *w);
+void sql_store_add_from(struct dr_sql_script *q, const struct sql_store_walk *w);
 /* The same with the key's index. Where MariaDB reads all of a small table instead, it stops at
  * every row that somebody else has locked. */
-void sql_store_add_from_key(struct sql_store_query *q, const struct sql_store_table *t);
+void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_table *t);
 /* MariaDB's DELETE has no FORCE INDEX, but ORDER BY with LIMIT makes it follow the key. */
-void sql_store_add_delete_order(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_table *t,
                                 uint64_t rows);
 enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
                              struct dr_err *err);
@@ -312,7 +277,7 @@ enum dr_code sql_store_find_node(const char *node, struct dr_err *err);
 enum dr_code sql_store_survey_relatives(struct sql_store *s, const struct sql_store_walk *w,
                                         struct dr_collection *c, struct dr_err *err);
 void sql_store_plan_references(struct sql_store_walk *w);
-void sql_store_add_unreferenced(struct sql_store_query *q, const struct sql_store_walk *w,
+void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_walk *w,
                                 bool *is_first);
 /* How many selected rows other tables refer to. Texts go into `a`. */
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
@@ -325,16 +290,16 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
  * them, or without a usable key the whole row. */
 /* Whether the archived value of the column is what plain SQL reads. */
 bool sql_store_is_archived_plainly(const struct sql_store_column *c);
-void sql_store_add_archived(struct sql_store_query *q, const struct sql_store_table *t);
-void sql_store_add_stored(struct sql_store_query *q,
+void sql_store_add_archived(struct dr_sql_script *q, const struct sql_store_table *t);
+void sql_store_add_stored(struct dr_sql_script *q,
                           const struct sql_store_table *t); /* "a", "b", "c" */
-void sql_store_add_read_key(struct sql_store_query *q,
+void sql_store_add_read_key(struct dr_sql_script *q,
                             const struct sql_store_table *t); /* for a result */
-void sql_store_add_key_columns(struct sql_store_query *q, const struct sql_store_table *t);
+void sql_store_add_key_columns(struct dr_sql_script *q, const struct sql_store_table *t);
 enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct dr_item *item,
                                   struct dr_value *key, struct dr_err *err);
 /* "(key is one of the items pick[from] .. pick[upto - 1])". */
-void sql_store_add_keys(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
                         uint64_t upto);
 
@@ -364,6 +329,12 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
 /* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
 void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
 void sql_store_change_fini(struct sql_store_change *c);
+
+static inline void dr_auto_change(struct sql_store_change *c)
+{
+    sql_store_change_fini(c);
+}
+
 /* Finds the first item with this key. */
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
                          uint64_t *at_out);
@@ -375,8 +346,8 @@ enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct 
                              struct dr_tally *tally, struct dr_err *err);
 const char *sql_store_lock_words(const struct sql_store *s);
 /* The columns that sql_store_take_look expects. */
-void sql_store_add_looked_columns(struct sql_store_change *c, struct sql_store_query *q);
-void sql_store_add_look(struct sql_store_change *c, struct sql_store_query *q);
+void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q);
+void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
 enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
                                  struct dr_err *err);
 uint64_t sql_store_keys_each(const struct sql_store_table *t); /* of one statement */
@@ -393,7 +364,7 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err);
-void sql_store_add_delete(const struct sql_store_change *c, struct sql_store_query *q);
+void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
 void sql_store_remember_table(struct sql_store *s, const char *name);
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
@@ -411,8 +382,7 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c,
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err);
 enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err);
 enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err);
-enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, const char *point,
-                                  struct dr_err *err);
+enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err);
 
 /* ---- restore.c, objects.c ---- */
 /* Decodes the batch for the loader. Call sql_store_batch_fini also after a failure. */
@@ -499,7 +469,7 @@ enum dr_code sql_store_survey_partitions(struct sql_store *s, const struct sql_s
 
 /* ---- command.c, identity.c ---- */
 
-/* Sets *out to dr_collection.drop_refusal, or leaves it alone. */
+/* Sets *out to dr_collection.drop_refusal, or to NULL. */
 enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_store_table *t,
                                          struct dr_arena *a, const char **out, struct dr_err *err);
 enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
-#include "base/array.h"
 #include "base/words.h"
 #include "store/filter_fit.h"
 
@@ -107,18 +106,14 @@ static enum dr_code soften(enum dr_code rc, struct dr_str *warning, struct dr_er
 static enum dr_code count_table(struct sql_store *s, struct sql_store_table *t,
                                 const struct dr_filter *filter, uint64_t *out, struct dr_err *err)
 {
-    struct sql_store_query q;
-    int64_t rows = 0;
-    sql_store_query_init(&q, s);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->from);
     if (filter != NULL) {
         dr_str_add(&q.text, " WHERE ");
         sql_store_add_filter(&q, t, filter);
     }
-    enum dr_code rc = sql_store_query_number(s, &q, &rows, err);
-    sql_store_query_fini(&q);
-    *out = rows < 0 ? 0 : (uint64_t)rows;
-    return rc;
+    *out = (uint64_t)dr_sql_send_number(&q);
+    return q.rc;
 }
 
 static const char *missing_field(const struct sql_store_table *t, const struct dr_filter *f)
@@ -135,19 +130,15 @@ static const char *missing_field(const struct sql_store_table *t, const struct d
 static enum dr_code check_time(struct sql_store *s, const struct sql_store_column *c,
                                const struct dr_value *v, struct dr_err *err)
 {
-    struct sql_store_query q;
-    int64_t valid = 0;
-    sql_store_query_init(&q, s);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     bool is_time_of_day = strcspn(c->type, "(") == strlen("time") && c->type[0] == 't';
     dr_str_addf(&q.text, "SELECT count(CAST(? AS %s))",
                 s->is_pg         ? c->type
                 : is_time_of_day ? "TIME(6)"
                                  : "DATETIME(6)");
-    sql_store_bind(&q, v);
-    enum dr_code rc = sql_store_query_number(s, &q, &valid, err);
-    sql_store_query_fini(&q);
-    if (rc == DR_OK ? valid > 0 : dr_code_retry(rc) != DR_RETRY_NEVER) {
-        return rc;
+    dr_sql_bind(&q, v);
+    if (dr_sql_send_number(&q) > 0 || (!dr_sql_ok(&q) && dr_code_retry(q.rc) != DR_RETRY_NEVER)) {
+        return q.rc;
     }
     dr_err_clear(err);
     return dr_fail(err, DR_INPUT,
@@ -222,54 +213,32 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
 
 /* ---- a database ---- */
 
-struct list {
-    struct dr_arena *arena;
-    const char *schema;
-    const char **name;
-    uint32_t count;
-    size_t room;
-};
-
-static enum dr_code take_name(void *arg, const struct dr_value *v, uint32_t count,
-                              struct dr_err *err)
+/* The names, as "schema.table" and sorted. */
+static const char **list_tables(struct dr_sql_script *x, const char *schema, size_t *count_out)
 {
-    struct list *l = arg;
-    DR_ARRAY_GROW_IN(l->arena, l->name, l->count, l->room);
-    const char *name = sql_store_copy(l->arena, &v[0]);
-    l->name[l->count++] = name == NULL ? NULL : dr_arena_printf(l->arena, "%s.%s", l->schema, name);
-    return l->name[l->count - 1] == NULL ? dr_fail_nomem(err) : DR_OK;
-}
-
-static enum dr_code list_tables(struct sql_store *s, const char *schema, struct list *l,
-                                struct dr_err *err)
-{
-    int64_t is_there = 0;
-    struct dr_value param = sql_store_text(schema);
-    enum dr_code rc = sql_store_ask_number(
-        s->db,
-        s->is_pg ? "SELECT count(*) FROM pg_catalog.pg_namespace WHERE nspname = ?::text"
-                 : "SELECT count(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?",
-        schema, NULL, &is_there, NULL, err);
-    if (rc == DR_OK && is_there == 0) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no %s \"%s\" (or this user cannot see it)",
-                       s->is_pg ? "schema" : "database", schema);
+    dr_sql_bind_text(x, schema);
+    if (dr_sql_number(
+            x, x->is_pg
+                   ? "SELECT count(*) FROM pg_catalog.pg_namespace WHERE nspname = ?::text"
+                   : "SELECT count(*) FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?") ==
+        0) {
+        dr_sql_fail(x, DR_NOT_FOUND, "there is no %s \"%s\" (or this user cannot see it)",
+                    x->is_pg ? "schema" : "database", schema);
     }
-    rc =
-        rc != DR_OK
-            ? rc
-            : dr_sqldb_query(s->db,
-                             s->is_pg ? "SELECT c.relname::text FROM pg_catalog.pg_class c JOIN "
-                                        "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
-                                        "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', "
-                                        "'f') AND NOT c.relispartition"
-                                      : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE "
-                                        "TABLE_SCHEMA = ?",
-                             &param, 1, take_name, l, err);
-    DR_TRY(rc);
-    if (l->count > 1) {
-        qsort(l->name, l->count, sizeof *l->name, dr_compare_texts);
+    dr_sql_bind_text(x, schema);
+    const struct dr_sql_rows rows = dr_sql_query(
+        x, x->is_pg ? "SELECT c.relname::text FROM pg_catalog.pg_class c JOIN "
+                      "pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE "
+                      "n.nspname = ?::text AND c.relkind IN ('r', 'p', 'v', 'm', "
+                      "'f') AND NOT c.relispartition"
+                    : "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = ?");
+    const char **name = dr_arena_alloc(x->arena, (rows.count + 1) * sizeof *name);
+    for (size_t i = 0; i < rows.count; i++) {
+        name[i] = dr_sql_format(x, "%s.%s", schema, dr_sql_cell(&rows, i, 0));
     }
-    return DR_OK;
+    qsort(name, rows.count, sizeof *name, dr_compare_texts);
+    *count_out = rows.count;
+    return name;
 }
 
 /* Without a filter all rows go, whether they have children or not. */
@@ -318,28 +287,30 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
 {
     struct sql_store *s = impl;
     struct sql_store_vitals vitals;
-    struct list l = {.arena = survey->arena, .schema = database};
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    size_t count = 0;
     static const char *const main_node = "main";
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
-    DR_TRY(list_tables(s, database, &l, err));
+    const char **name = list_tables(&x, database, &count);
+    DR_TRY(x.rc);
     DR_TRY(sql_store_read_vitals(s, &vitals, err)); /* finds the brakes that cannot be read */
-    survey->collection = dr_arena_alloc(survey->arena, (l.count + 1) * sizeof *survey->collection);
-    for (uint32_t i = 0; i < l.count; i++) {
-        if (survey->only != NULL && strcmp(l.name[i] + strlen(database) + 1, survey->only) != 0) {
+    survey->collection = dr_arena_alloc(survey->arena, (count + 1) * sizeof *survey->collection);
+    for (size_t i = 0; i < count; i++) {
+        if (survey->only != NULL && strcmp(name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;
         }
         DR_AUTO(str) struct dr_str warning = {0};
         struct dr_collection *c = &survey->collection[survey->collection_count];
         *c = (struct dr_collection){0};
-        const enum dr_code rc = examine_table(s, l.name[i], filter, survey, c, &warning, err);
+        const enum dr_code rc = examine_table(s, name[i], filter, survey, c, &warning, err);
         sql_store_add_blind(s, &warning);
         if (rc == DR_NOT_FOUND) { /* dropped while we looked */
             dr_err_clear(err);
             continue;
         }
         if (rc != DR_OK) {
-            dr_wrap(err, "table %s", l.name[i]);
+            dr_wrap(err, "table %s", name[i]);
             return rc;
         }
         c->warning = warning.len > 0 ? dr_arena_strdup(survey->arena, warning.data) : c->warning;

@@ -34,8 +34,7 @@ static enum dr_code take_end(void *arg, const struct dr_value *v, uint32_t count
 static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w, bool is_last,
                              struct end *out, struct dr_err *err)
 {
-    struct sql_store_query q;
-    sql_store_query_init(&q, s);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     dr_str_add(&q.text, "SELECT ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->table->column[w->ref[i]].quoted);
@@ -43,9 +42,7 @@ static enum dr_code read_end(struct sql_store *s, const struct sql_store_walk *w
     sql_store_add_from(&q, w);
     sql_store_add_order(&q, w, is_last);
     dr_str_add(&q.text, " LIMIT 1");
-    enum dr_code rc = sql_store_query_rows(s, &q, take_end, out, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, take_end, out);
 }
 
 /* ---- partitions ---- */
@@ -58,7 +55,7 @@ static enum dr_code take_partition(void *arg, const struct dr_value *v, uint32_t
         return DR_OK;
     }
     json_t *one = json_pack("{s:o, s:o, s:I}", "name", dr_value_to_json(&v[0]), "table",
-                            dr_value_to_json(&v[1]), "rows", (json_int_t)sql_store_int(&v[2]));
+                            dr_value_to_json(&v[1]), "rows", (json_int_t)dr_sql_int(&v[2]));
     return dr_json_add(list, one, err);
 }
 
@@ -88,9 +85,6 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
                                        const json_t *partition, bool *out, struct dr_err *err)
 {
     const struct sql_store_table *t = w->table;
-    struct sql_store_query q;
-    int64_t has_row = 0;
-    int64_t has_other = 0;
     DR_AUTO(str) struct dr_str from = {0};
     if (s->is_pg) {
         dr_str_addf(&from, " FROM %s AS ", dr_json_get_text(partition, "table"));
@@ -100,19 +94,14 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
         dr_sql_quote_name(&from, dr_json_get_text(partition, "name"));
         dr_str_addc(&from, ')');
     }
-    sql_store_query_init_in(&q, s, w);
-    dr_str_addf(&q.text, "SELECT 1%s LIMIT 1", dr_str_text(&from));
-    enum dr_code rc = sql_store_query_number(s, &q, &has_row, err);
-    sql_store_query_clear(&q);
-    dr_str_addf(&q.text, "SELECT 1%s WHERE ", dr_str_text(&from));
-    dr_sql_add_where(&q.text, w->spec.where);
-    dr_str_add(&q.text, " IS NOT TRUE LIMIT 1");
-    if (rc == DR_OK && has_row != 0) {
-        rc = sql_store_query_number(s, &q, &has_other, err);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    *out = dr_sql_number(&q, "SELECT 1%s LIMIT 1", from.data) != 0;
+    if (*out) {
+        dr_str_addf(&q.text, "SELECT 1%s WHERE ", from.data);
+        dr_sql_add_where(&q.text, w->spec.where);
+        *out = dr_sql_number(&q, " IS NOT TRUE LIMIT 1") == 0;
     }
-    *out = has_row != 0 && has_other == 0;
-    sql_store_query_fini(&q);
-    return rc;
+    return q.rc;
 }
 
 /* ---- advice ---- */
@@ -142,15 +131,14 @@ static enum dr_code add_partition_advice(struct sql_store *s, const struct sql_s
 
 /* ---- a table that refers to itself ---- */
 
-static void add_key_of(struct sql_store_query *q, const struct sql_store_table *t,
-                       const char *alias)
+static void add_key_of(struct dr_sql_script *q, const struct sql_store_table *t, const char *alias)
 {
     for (uint32_t k = 0; k < t->key_count; k++) {
         dr_str_addf(&q->text, "%s%s.%s", k == 0 ? "" : ", ", alias, t->column[t->key[k]].quoted);
     }
 }
 
-static void add_selected_keys(struct sql_store_query *q, const struct sql_store_walk *w,
+static void add_selected_keys(struct dr_sql_script *q, const struct sql_store_walk *w,
                               bool *is_first)
 {
     dr_str_add(&q->text, "SELECT ");
@@ -164,9 +152,8 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
 {
     const struct sql_store_table *t = w->table;
     struct dr_sql_tree tree = {0};
-    struct sql_store_query q;
     bool is_first = true;
-    sql_store_query_init_in(&q, s, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
     add_selected_keys(&q, w, &is_first);
     for (uint32_t i = 0; i < t->child_count; i++) {
         if (!t->child[i].is_self && t->child[i].is_readable) {
@@ -174,7 +161,7 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
                         t->child[i].quoted, t->child[i].join);
         }
     }
-    enum dr_code rc = sql_store_query_rows(s, &q, dr_sql_tree_add_row, &tree, err);
+    dr_sql_send(&q, dr_sql_tree_add_row, &tree);
     for (uint32_t i = 0; i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->described->child[i];
         if (!t->child[i].is_self || !t->child[i].is_readable) {
@@ -184,7 +171,6 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
             dr_arena_strdup(survey->arena, k->child_column[k->columns.count - 1]);
         tree.ignores_loops = s->is_pg || t->child[i].rule != NULL; /* see references.c */
         is_first = true;
-        sql_store_query_clear(&q);
         dr_str_add(&q.text, "SELECT ");
         add_key_of(&q, t, "drover_child");
         dr_str_add(&q.text, ", ");
@@ -194,13 +180,9 @@ static enum dr_code survey_tree(struct sql_store *s, const struct sql_store_walk
         add_key_of(&q, t, t->quoted);
         dr_str_add(&q.text, ") IN (");
         add_selected_keys(&q, w, &is_first);
-        dr_str_addc(&q.text, ')');
-        if (rc == DR_OK) {
-            rc = sql_store_query_rows(s, &q, dr_sql_tree_add_link, &tree, err);
-        }
+        dr_sql_each(&q, dr_sql_tree_add_link, &tree, ")");
     }
-    sql_store_query_fini(&q);
-    return dr_sql_tree_finish(&tree, rc, &survey->sql->references, survey->collection, err);
+    return dr_sql_tree_finish(&tree, q.rc, &survey->sql->references, survey->collection, err);
 }
 
 /* ---- the findings ---- */
@@ -312,8 +294,8 @@ static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t co
                                 struct dr_err *err)
 {
     struct dr_collection *c = arg;
-    c->rows_total = (uint64_t)sql_store_int(&v[0]);
-    c->rows_matched = (uint64_t)sql_store_int(&v[1]);
+    c->rows_total = (uint64_t)dr_sql_int(&v[0]);
+    c->rows_matched = (uint64_t)dr_sql_int(&v[1]);
     return DR_OK;
 }
 
@@ -332,11 +314,10 @@ static bool is_unindexed(const struct sql_store_walk *w)
 static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_collection *c,
                               struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = false;
     const char *from = f->walk.table->from;
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    sql_store_query_init_in(&q, s, &f->walk);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &f->walk, err);
     if (is_unindexed(&f->walk)) {
         dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
         sql_store_add_selection(&q, &f->walk, &is_first);
@@ -346,8 +327,7 @@ static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_co
                     from);
         sql_store_add_selection(&q, &f->walk, &is_first);
     }
-    enum dr_code rc = sql_store_query_rows(s, &q, take_counts, c, err);
-    sql_store_query_fini(&q);
+    enum dr_code rc = dr_sql_send(&q, take_counts, c);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
         /* A row that was added during the count is no sign that the selection spares any. */
         struct sql_store_walk chosen = f->walk;

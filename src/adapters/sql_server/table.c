@@ -62,6 +62,14 @@ void sql_store_table_forget(struct sql_store *s, const char *collection)
     }
 }
 
+void sql_store_forget_tables(struct sql_store *s)
+{
+    for (uint32_t i = 0; i < SQL_STORE_TABLES_MAX; i++) {
+        sql_store_table_destroy(s->table[i]);
+        s->table[i] = NULL;
+    }
+}
+
 /* The epoch is read first, so that it is never newer than the description. */
 static enum dr_code load_table(struct sql_store *s, const char *collection,
                                struct sql_store_table **out, struct dr_err *err)
@@ -69,28 +77,22 @@ static enum dr_code load_table(struct sql_store *s, const char *collection,
     const char *schema = NULL;
     const char *name = NULL;
     uint64_t epoch = 0;
-    struct dr_sql_table *described = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *described = NULL;
     struct dr_sql_legal legal = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(256);
-    enum dr_code rc = sql_store_split_name(collection, a, &schema, &name, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_table_epoch(s->db, schema, name, &epoch, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_table_read(s->db, schema, name, DR_SQL_FOR_GUARDS, &described, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_legal_read(s->db, s->holds, described, described->arena, &legal, err);
-    }
-    *out = rc == DR_OK ? sql_store_table_derive(s->db, described, epoch) : NULL;
+    DR_TRY(sql_store_split_name(collection, a, &schema, &name, err));
+    DR_TRY(dr_sql_table_epoch(s->db, schema, name, &epoch, err));
+    DR_TRY(dr_sql_table_read(s->db, schema, name, DR_SQL_FOR_GUARDS, &described, err));
+    DR_TRY(dr_sql_legal_read(s->db, s->holds, described, described->arena, &legal, err));
+    *out = sql_store_table_derive(s->db, described, epoch);
     if (*out == NULL) {
-        dr_sql_table_destroy(described);
-        rc = rc != DR_OK ? rc : dr_fail_text(err);
+        return dr_fail_text(err);
     }
+    described = NULL;
     for (struct sql_store_table *t = *out; t != NULL; t = t->by_enum) {
         t->legal = legal;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sql_store_table_get(struct sql_store *s, const char *collection,

@@ -110,16 +110,14 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
     struct sql_store_change *c = &x->change;
     const char *key = c->table->column[c->table->key[0]].quoted;
     const char *param = c->store->is_pg ? "?::bigint" : "?";
-    struct sql_store_query q;
     bool is_first = false;
-    uint64_t affected = 0;
-    enum dr_code rc;
-    sql_store_query_init_in(&q, c->store, &c->walk);
+
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     sql_store_add_delete(c, &q);
     dr_str_addf(&q.text, " WHERE %s > %s AND %s <= %s", key, param, key, param);
-    sql_store_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    dr_sql_bind_int(&q, x->at);
     x->at += width;
-    sql_store_bind(&q, &(struct dr_value){.type = DR_V_INT, .i = x->at});
+    dr_sql_bind_int(&q, x->at);
     sql_store_add_selection(&q, &c->walk, &is_first);
     sql_store_add_delete_order(&q, c->table, x->rows_max);
     if (c->has_values || x->rows == 0) {
@@ -129,25 +127,20 @@ static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err
         } else {
             sql_store_add_read_key(&q, c->table);
         }
-        rc = sql_store_query_rows(c->store, &q, keep_row, x, err);
-    } else {
-        rc = sql_store_query_exec(c->store, &q, &affected, err);
+        return dr_sql_send(&q, keep_row, x);
     }
-    x->rows += affected;
-    sql_store_query_fini(&q);
-    return rc;
+    DR_TRY(dr_sql_send(&q, NULL, NULL));
+    x->rows += q.count;
+    return DR_OK;
 }
 
 /* Locks the definition and checks it first: after a change of engine a DELETE could not be undone.
  */
 static enum dr_code hold_definition(struct sql_store_change *c, struct dr_err *err)
 {
-    struct sql_store_query q;
-    sql_store_query_init(&q, c->store);
-    dr_str_addf(&q.text, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from);
-    enum dr_code rc = sql_store_query_exec(c->store, &q, NULL, err);
-    sql_store_query_fini(&q);
-    return rc == DR_OK ? sql_store_check_epoch(c, err) : rc;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_TRY(dr_sql_exec(&q, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from));
+    return sql_store_check_epoch(c, err);
 }
 
 /* DR_STOPPED when there was nothing to delete nearby. */
@@ -158,15 +151,14 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
     bool is_pg = x->change.store->is_pg;
     DR_TRY(is_pg ? sql_store_limit_lock_waits(x->change.store, err)
                  : hold_definition(&x->change, err));
-    enum dr_code rc = DR_OK;
-    for (int i = 0; rc == DR_OK && i < WINDOWS_MAX && x->at < x->last; i++) {
+    for (int i = 0; i < WINDOWS_MAX && x->at < x->last; i++) {
         uint64_t width = x->rows_max - x->rows;
         if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
             width = keys + FIRST_WINDOW;
         }
         uint64_t keys_left = (uint64_t)x->last - (uint64_t)x->at;
         width = width < keys_left ? width : keys_left;
-        rc = delete_window(x, (int64_t)width, err);
+        DR_TRY(delete_window(x, (int64_t)width, err));
         keys += width;
         if (x->rows_max - x->rows <= x->rows_max / FULL_BUT_ONE_IN) {
             x->take->batch->looked = x->rows_max;
@@ -180,7 +172,6 @@ static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
             break;
         }
     }
-    DR_TRY(rc);
     if (x->rows == 0) {
         return DR_STOPPED;
     }
@@ -195,13 +186,11 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
     dr_values_encode(&(struct dr_value){.type = DR_V_INT, .i = x->at}, 1, &c->key_text);
     batch->after.len = (uint32_t)c->key_text.len;
     memcpy(batch->after.data, c->key_text.data, c->key_text.len);
-    enum dr_code rc = DR_OK;
     if (c->has_values) {
         c->table->row_bytes = batch->bytes / batch->count + 1;
-        rc = sql_store_set_schema(c->store, c->table, batch, err);
+        DR_TRY(sql_store_set_schema(c->store, c->table, batch, err));
     }
     x->take->count = x->rows;
-    DR_TRY(rc);
     DR_TRY(dr_fault_pass("store.sql.take.deleted", err));
     return x->take->before_commit(x->take->arg, err);
 }
@@ -213,7 +202,7 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     sql_store_remember_table(c->store, c->range->collection);
     enum dr_code rc = delete_windows(x, err);
     if (rc == DR_OK) {
-        return sql_store_end_change(c, hand_over(x, err), "store.sql.erase.committed", err);
+        return sql_store_end_change(c, hand_over(x, err), err);
     }
     dr_sqldb_rollback(c->store->db);
     c->store->takes_skipped = BACK_OFF_BATCHES;
@@ -238,8 +227,6 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     if (take->from->len == 0 || r->access != DR_BY_SCAN || r->mask != NULL) {
         return DR_OK;
     }
-    dr_str_init(&c->text);
-    dr_str_init(&c->key_text);
     c->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc = sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;

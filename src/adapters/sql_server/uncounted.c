@@ -3,28 +3,25 @@
  * all rows are selected, and it is usually at one end of the key. Runs on the planning thread. */
 #include "adapters/sql_server/sql_private.h"
 
-typedef void add_terms_fn(struct sql_store_query *q, const struct sql_store_walk *w,
-                          bool *is_first);
+typedef void add_terms_fn(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
 
 /* The two ends get a few seconds each. The last look may take as long as a count. */
 enum look { FROM_LAST, FROM_FIRST, ANYWHERE, LOOKS };
 
 /* False if the server gave no answer. */
-static bool ask(struct sql_store *s, struct sql_store_query *q, bool is_brief, int64_t *out)
+static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
 {
-    struct dr_err ignored = {0};
-    const bool is_answered = (!is_brief || dr_sql_promise_begin(s->db, &ignored) == DR_OK) &&
-                             sql_store_query_number(s, q, out, &ignored) == DR_OK;
+    q->rc = is_brief ? dr_sql_promise_begin(q->db, NULL) : DR_OK;
+    *out = dr_sql_send_number(q);
     if (is_brief) {
-        dr_sql_promise_end(s->db);
+        dr_sql_promise_end(q->db);
     }
-    sql_store_query_fini(q);
-    return is_answered;
+    return dr_sql_ok(q);
 }
 
 /* At the ends, CASE keeps the server from estimating the terms, so that it follows the key and
  * stops at the first row. The last look leaves it free to use any index. */
-static void write_look(struct sql_store_query *q, const struct sql_store_walk *w, enum look look,
+static void write_look(struct dr_sql_script *q, const struct sql_store_walk *w, enum look look,
                        add_terms_fn *add_terms, bool is_negated)
 {
     const struct sql_store_table *t = w->table;
@@ -51,12 +48,11 @@ static enum dr_extent find_exception(struct sql_store *s, const struct sql_store
                                      add_terms_fn *add_terms, bool is_negated)
 {
     for (enum look look = w->table->key_count > 0 ? FROM_LAST : FROM_FIRST; look < LOOKS; look++) {
-        struct sql_store_query q;
         int64_t found = 0;
-        sql_store_query_init_in(&q, s, w);
+        DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, NULL);
         write_look(&q, w, look, add_terms, is_negated);
         const bool misses_nulls = look == ANYWHERE && is_negated;
-        if (ask(s, &q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
+        if (ask(&q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
             return found != 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
         }
     }
@@ -66,12 +62,11 @@ static enum dr_extent find_exception(struct sql_store *s, const struct sql_store
 void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
                               struct dr_collection *c)
 {
-    struct sql_store_query q;
     int64_t rows = 0;
-    sql_store_query_init(&q, s);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, NULL);
     dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first",
                 w->table->from, DR_SMALL_ITEMS_MAX + 1);
-    const bool is_answered = ask(s, &q, false, &rows);
+    const bool is_answered = ask(&q, false, &rows);
     const bool is_small = is_answered && rows <= DR_SMALL_ITEMS_MAX;
     /* The statistics include hidden rows, so they cannot show that this login sees any. */
     const bool may_be_blind = !is_answered && w->table->described->sight != DR_SEES_ALL;
@@ -82,7 +77,7 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
                                : find_exception(s, w, sql_store_add_choice, true);
 }
 
-static void add_childless(struct sql_store_query *q, const struct sql_store_walk *w, bool *is_first)
+static void add_childless(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first)
 {
     sql_store_add_selection(q, w, is_first);
     sql_store_add_unreferenced(q, w, is_first);

@@ -235,7 +235,7 @@ enum dr_code sql_store_walk_plan_current(struct sql_store *s, const struct dr_ra
 
 /* ---- conditions ---- */
 
-void sql_store_add_and(struct sql_store_query *q, bool *is_first)
+void sql_store_add_and(struct dr_sql_script *q, bool *is_first)
 {
     dr_str_add(&q->text, *is_first ? " WHERE " : " AND ");
     *is_first = false;
@@ -246,7 +246,7 @@ static const struct sql_store_column *ref_column(const struct sql_store_walk *w,
     return &w->table->column[w->ref[part]];
 }
 
-static void add_less(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_less(struct dr_sql_script *q, const struct sql_store_column *c,
                      const struct dr_value *v, bool or_equal)
 {
     if (v->type == DR_V_NULL) {
@@ -265,7 +265,7 @@ static void add_less(struct sql_store_query *q, const struct sql_store_column *c
 }
 
 /* Up to the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
-static void add_last(struct sql_store_query *q, const struct sql_store_table *t, const int *column,
+static void add_last(struct dr_sql_script *q, const struct sql_store_table *t, const int *column,
                      const struct dr_bound *last)
 {
     uint32_t open = 0;
@@ -287,7 +287,7 @@ static void add_last(struct sql_store_query *q, const struct sql_store_table *t,
     }
 }
 
-void sql_store_add_choice(struct sql_store_query *q, const struct sql_store_walk *w, bool *is_first)
+void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first)
 {
     if (w->spec.last.parts > 0) {
         sql_store_add_and(q, is_first);
@@ -307,7 +307,7 @@ void sql_store_add_choice(struct sql_store_query *q, const struct sql_store_walk
     }
 }
 
-void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_walk *w,
+void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_walk *w,
                              bool *is_first)
 {
     sql_store_add_choice(q, w, is_first);
@@ -318,7 +318,7 @@ void sql_store_add_selection(struct sql_store_query *q, const struct sql_store_w
     dr_sql_legal_add(&w->table->legal, &q->text, is_first);
 }
 
-bool sql_store_add_behind(struct sql_store_query *q, const struct sql_store_walk *w,
+bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
                           const struct dr_value *at, uint32_t number, bool *is_first)
 {
     assert(number < w->ref_count);
@@ -345,7 +345,7 @@ bool sql_store_add_behind(struct sql_store_query *q, const struct sql_store_walk
     return true;
 }
 
-void sql_store_add_order(struct sql_store_query *q, const struct sql_store_walk *w, bool is_down)
+void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_addf(&q->text, "%s%s%s", i == 0 ? " ORDER BY " : ", ", ref_column(w, i)->quoted,
@@ -353,7 +353,7 @@ void sql_store_add_order(struct sql_store_query *q, const struct sql_store_walk 
     }
 }
 
-static void add_from(struct sql_store_query *q, const struct sql_store_table *t, const char *index)
+static void add_from(struct dr_sql_script *q, const struct sql_store_table *t, const char *index)
 {
     dr_str_addf(&q->text, " FROM %s", t->from);
     if (!q->is_pg && index != NULL) {
@@ -364,17 +364,17 @@ static void add_from(struct sql_store_query *q, const struct sql_store_table *t,
     }
 }
 
-void sql_store_add_from(struct sql_store_query *q, const struct sql_store_walk *w)
+void sql_store_add_from(struct dr_sql_script *q, const struct sql_store_walk *w)
 {
     add_from(q, w->table, w->index == NULL ? NULL : w->index->shown.name);
 }
 
-void sql_store_add_from_key(struct sql_store_query *q, const struct sql_store_table *t)
+void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_table *t)
 {
     add_from(q, t, t->key_index);
 }
 
-void sql_store_add_delete_order(struct sql_store_query *q, const struct sql_store_table *t,
+void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_table *t,
                                 uint64_t rows)
 {
     if (q->is_pg) {
@@ -395,33 +395,24 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
 {
     struct sql_store *s = impl;
     struct sql_store_walk w;
-    struct sql_store_query q;
     bool is_first = true;
-    int64_t rows = 0;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     *out = 0;
-    sql_store_query_init(&q, s);
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = sql_store_find_node(r->node, err);
-    if (rc == DR_OK) {
-        rc = sql_store_walk_plan(s, r, a, &w, err);
+    DR_TRY(sql_store_find_node(r->node, err));
+    DR_TRY(sql_store_walk_plan(s, r, q.arena, &w, err));
+    q.zone = w.spec.zone;
+    dr_str_add(&q.text, "SELECT count(*)");
+    /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
+     * reads. */
+    add_from(&q, w.table,
+             q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
+    sql_store_add_selection(&q, &w, &is_first);
+    if (w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
+        !s->holds->is_inverted) { /* the parents of held rows are meant to stay */
+        sql_store_add_unreferenced(&q, &w, &is_first);
     }
-    if (rc == DR_OK) {
-        q.zone = w.spec.zone;
-        dr_str_add(&q.text, "SELECT count(*)");
-        /* In the repeated hour MariaDB finds other rows with an index than without: count as the
-         * walk reads. */
-        add_from(&q, w.table,
-                 q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
-        sql_store_add_selection(&q, &w, &is_first);
-        if (w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
-            !s->holds->is_inverted) { /* the parents of held rows are meant to stay */
-            sql_store_add_unreferenced(&q, &w, &is_first);
-        }
-        rc = sql_store_query_number(s, &q, &rows, err);
-        *out = rows < 0 ? 0 : (uint64_t)rows;
-    }
-    sql_store_query_fini(&q);
-    return rc;
+    *out = (uint64_t)dr_sql_send_number(&q);
+    return q.rc;
 }
 
 /* ---- scan ---- */
@@ -443,7 +434,6 @@ struct scan {
     struct dr_str key_text;
     struct dr_str at_text;
     struct dr_str row_text;
-    uint64_t rows; /* of the query that runs */
     dr_mono_ms started;
     bool is_full;
 };
@@ -463,7 +453,7 @@ static uint32_t select_column(struct scan *c, int column)
     return c->stored + c->more_count++;
 }
 
-static void add_select(struct scan *c, struct sql_store_query *q)
+static void add_select(struct scan *c, struct dr_sql_script *q)
 {
     const struct sql_store_table *t = c->walk.table;
     dr_str_add(&q->text, "SELECT ");
@@ -514,7 +504,6 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     struct scan *c = arg;
     struct dr_batch *b = c->batch;
     assert(count == c->stored + c->more_count);
-    c->rows++;
     if (is_time_over(c)) {
         c->is_full = true;
         return DR_STOPPED;
@@ -549,58 +538,51 @@ static uint64_t rows_to_fetch(const struct scan *c)
 }
 
 /* Completes and runs a query for the next rows. *is_over_out: it gave all that it selects. */
-static enum dr_code read_rows(struct scan *c, struct sql_store_query *q, bool is_first,
-                              bool *is_over_out, struct dr_err *err)
+static enum dr_code read_rows(struct scan *c, struct dr_sql_script *q, bool is_first,
+                              bool *is_over_out)
 {
     uint64_t rows = rows_to_fetch(c);
     sql_store_add_unreferenced(q, &c->walk, &is_first);
     sql_store_add_order(q, &c->walk, false);
-    dr_str_addf(&q->text, " LIMIT %" PRIu64, rows);
-    c->rows = 0;
-    enum dr_code rc = sql_store_query_rows(c->store, q, take_row, c, err);
-    if (rc == DR_STOPPED && c->is_full) {
-        dr_err_clear(err);
-        rc = DR_OK;
+    dr_sql_each(q, take_row, c, " LIMIT %" PRIu64, rows);
+    if (c->is_full) {
+        dr_sql_forgive(q, DR_STOPPED);
     }
-    *is_over_out = !c->is_full && c->rows < rows;
-    return rc;
+    *is_over_out = !c->is_full && q->count < rows;
+    return q->rc;
 }
 
 static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     struct dr_batch *b = c->batch;
     uint32_t ranges = c->at_count > 0 ? c->walk.ref_count : 1;
-    enum dr_code rc = DR_OK;
     b->is_end = true;
-    for (uint32_t i = 0; rc == DR_OK && b->is_end && i < ranges; i++) {
-        struct sql_store_query q;
+    for (uint32_t i = 0; b->is_end && i < ranges; i++) {
         bool is_first = true;
-        sql_store_query_init_in(&q, c->store, &c->walk);
+        DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
         q.must_not_sort = c->walk.spec.must_not_sort;
         add_select(c, &q);
         sql_store_add_from(&q, &c->walk);
         if (c->at_count == 0 || sql_store_add_behind(&q, &c->walk, c->at, i, &is_first)) {
             sql_store_add_selection(&q, &c->walk, &is_first);
-            rc = read_rows(c, &q, is_first, &b->is_end, err);
+            DR_TRY(read_rows(c, &q, is_first, &b->is_end));
         }
-        sql_store_query_fini(&q);
     }
-    if (rc == DR_OK && b->count > 0) {
+    if (b->count > 0) {
         b->after.len = (uint32_t)c->at_text.len;
         memcpy(b->after.data, c->at_text.data, c->at_text.len);
     } else if (from != NULL) {
         b->after = *from;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
 {
     struct scan *c = arg;
     const struct sql_store_walk *w = &c->walk;
-    struct sql_store_query q;
     bool is_first = true;
-    sql_store_query_init_in(&q, c->store, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, w, err);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q.text, i == 0 ? "SELECT " : ", ");
         sql_store_add_read(&q, ref_column(w, i));
@@ -618,9 +600,7 @@ static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err
     }
     sql_store_add_order(&q, w, false);
     dr_str_addf(&q.text, " LIMIT %d", DR_KEY_LIST_KEYS_MAX);
-    enum dr_code rc = sql_store_query_rows(c->store, &q, dr_key_list_add, list, err);
-    sql_store_query_fini(&q);
-    return rc;
+    return dr_sql_send(&q, dr_key_list_add, list);
 }
 
 static enum dr_code read_listed(void *arg, const struct dr_value *position, uint32_t count,
@@ -629,7 +609,6 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     struct scan *c = arg;
     const struct sql_store_walk *w = &c->walk;
     const struct sql_store_table *t = w->table;
-    struct sql_store_query q;
     bool is_first = true;
     bool is_over = false;
     struct dr_value *key = dr_arena_alloc(c->arena, (size_t)count * t->key_count * sizeof *key);
@@ -640,7 +619,7 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
             key[i * t->key_count + k] = position[i * w->ref_count + find_ref(w, t->key[k])];
         }
     }
-    sql_store_query_init_in(&q, c->store, w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, w, err);
     add_select(c, &q);
     sql_store_add_from_key(&q, t);
     sql_store_add_and(&q, &is_first);
@@ -649,10 +628,9 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     dr_str_add(&q.text, " AND (TRUE");
     sql_store_add_selection(&q, w, &is_first);
     dr_str_add(&q.text, ") IS TRUE");
-    enum dr_code rc = read_rows(c, &q, is_first, &is_over, err);
+    DR_TRY(read_rows(c, &q, is_first, &is_over));
     *is_full_out = !is_over;
-    sql_store_query_fini(&q);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
@@ -682,8 +660,9 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     c->at_count = 0;
     c->more_count = 0;
     bool has_rows = c->budget->with_values || t->key_count == 0;
-    enum dr_code rc =
-        c->budget->with_values ? sql_store_select_restorable(c->store, &c->walk, err) : DR_OK;
+    if (c->budget->with_values) {
+        DR_TRY(sql_store_select_restorable(c->store, &c->walk, err));
+    }
     c->stored = has_rows ? t->archived_count : 0;
     for (uint32_t i = 0; i < t->key_count; i++) {
         c->key_at[i] = select_column(c, t->key[i]);
@@ -691,24 +670,20 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     for (uint32_t i = 0; i < c->walk.ref_count; i++) {
         c->ref_at[i] = select_column(c, c->walk.ref[i]);
     }
-    return rc == DR_OK ? read_position(c, from, err) : rc;
+    return read_position(c, from, err);
 }
 
 /* A pass that follows a complete one usually finds nothing. Without columns and order the server
  * finds that out faster. */
 static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_err *err)
 {
-    struct sql_store_query q;
     bool is_first = true;
-    int64_t found = 0;
-    sql_store_query_init_in(&q, c->store, &c->walk);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     dr_str_add(&q.text, "SELECT count(*)");
     sql_store_add_from(&q, &c->walk);
     sql_store_add_selection(&q, &c->walk, &is_first);
-    enum dr_code rc = sql_store_query_number(c->store, &q, &found, err);
-    sql_store_query_fini(&q);
-    *is_empty_out = found == 0;
-    return rc;
+    *is_empty_out = dr_sql_send_number(&q) == 0;
+    return q.rc;
 }
 
 static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
@@ -745,23 +720,20 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
                             const struct dr_cursor *from, struct dr_batch *batch,
                             struct dr_err *err)
 {
-    struct scan c = {.store = impl, .range = r, .budget = budget, .batch = batch};
-    dr_str_init(&c.key_text);
-    dr_str_init(&c.at_text);
-    dr_str_init(&c.row_text);
-    c.started = dr_mono_now();
-    c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = sql_store_find_node(r->node, err);
-    for (int i = 0; rc == DR_OK && i < 2; i++) {
-        rc = scan_once(&c, from, err);
-        if (rc != DR_NOT_FOUND || i > 0) {
-            break;
-        }
-        /* The table was altered: reload its description and try again. */
+    DR_TRY(sql_store_find_node(r->node, err));
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
+    struct scan c = {.store = impl,
+                     .range = r,
+                     .budget = budget,
+                     .batch = batch,
+                     .arena = a,
+                     .started = dr_mono_now()};
+    enum dr_code rc = scan_once(&c, from, err);
+    if (rc == DR_NOT_FOUND) { /* the table was altered: reload its description and try again */
         sql_store_table_forget(impl, r->collection);
         dr_batch_reset(batch);
         dr_err_clear(err);
-        rc = DR_OK;
+        rc = scan_once(&c, from, err);
     }
     if (rc == DR_OK && batch->is_end && !budget->is_check) { /* the rest may only be hidden */
         rc = dr_sql_sight_check_spec(c.store->db, c.walk.table->described, r->spec, err);
@@ -769,6 +741,5 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
     dr_str_fini(&c.key_text);
     dr_str_fini(&c.at_text);
     dr_str_fini(&c.row_text);
-    dr_arena_destroy(c.arena);
     return rc;
 }

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Runs statements that hold the user's expression in that expression's time zone, while every value
+/* Statements that hold the user's expression run in that expression's time zone, while every value
  * that goes in or comes out stays in UTC. Local time repeats an hour each autumn, so it can neither
  * be archived nor serve as a cursor. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -13,16 +12,16 @@
 #include "sql/select/select.h"
 #include "sql/walk/sight.h"
 
-enum { SETTING_BYTES = 320, TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
+enum { TIME_BYTES = 32, CLOCK_CHANGE_S_MAX = 3 * 3600 };
 
 /* ---- MariaDB: TIMESTAMP columns go by their seconds since 1970 ---- */
 
-bool sql_store_is_shifted(const struct sql_store_query *q, const struct sql_store_column *c)
+bool sql_store_is_shifted(const struct dr_sql_script *q, const struct sql_store_column *c)
 {
     return q->zone != NULL && !q->is_pg && dr_starts_with(c->type, "timestamp");
 }
 
-void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column *c)
+void sql_store_add_read(struct dr_sql_script *q, const struct sql_store_column *c)
 {
     q->returns_columns = true;
     if (!sql_store_is_shifted(q, c)) {
@@ -37,7 +36,7 @@ void sql_store_add_read(struct sql_store_query *q, const struct sql_store_column
 }
 
 /* A bound in local time, which an index can serve. Near a change of the clock it is widened. */
-static void add_local_bound(struct sql_store_query *q, const struct sql_store_column *c,
+static void add_local_bound(struct dr_sql_script *q, const struct sql_store_column *c,
                             int64_t seconds, const char *fraction, bool is_lower)
 {
     if (seconds <= CLOCK_CHANGE_S_MAX || seconds >= INT32_MAX - CLOCK_CHANGE_S_MAX) {
@@ -51,7 +50,7 @@ static void add_local_bound(struct sql_store_query *q, const struct sql_store_co
                 CLOCK_CHANGE_S_MAX);
 }
 
-void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_store_column *c,
+void sql_store_add_shifted_compare(struct dr_sql_script *q, const struct sql_store_column *c,
                                    const char *sign, const struct dr_value *v)
 {
     char text[TIME_BYTES] = "";
@@ -77,44 +76,6 @@ void sql_store_add_shifted_compare(struct sql_store_query *q, const struct sql_s
         add_local_bound(q, c, seconds, fraction, false);
     }
     dr_str_addc(&q->text, ')');
-}
-
-/* ---- PostgreSQL: the rows are selected first, then printed in UTC ---- */
-
-/* The count makes the server finish the selection before it changes the zone. That covers times
- * inside arrays, ranges and records too. Parameters carry their offset and need nothing. */
-static void add_printed_in_utc(struct dr_str *out, const char *sql)
-{
-    bool is_select = dr_starts_with(sql, "SELECT"); /* sqldb knows a read by this word */
-    dr_str_addf(out,
-                "%sWITH drover_rows AS MATERIALIZED (%s) SELECT * FROM drover_rows WHERE (SELECT "
-                "count(*) || set_config('TimeZone', 'UTC', true) FROM drover_rows) IS NOT NULL%s",
-                is_select ? "SELECT * FROM (" : "", sql, is_select ? ") drover_utc" : "");
-}
-
-enum dr_code sql_store_run_in_zone(struct sql_store *s, const struct sql_store_query *q,
-                                   uint64_t *affected, dr_sqldb_row_fn row, void *arg,
-                                   struct dr_err *err)
-{
-    char enter[SETTING_BYTES];
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct dr_sqldb_setting setting = {
-        .enter = enter, .leave = s->is_pg ? "SET TimeZone = 'UTC'" : "SET time_zone = '+00:00'"};
-    const char *zone = q->zone == NULL ? "UTC" : q->zone;
-    if (q->must_not_sort) {
-        (void)snprintf(enter, sizeof enter, "SET TimeZone = '%s';\nSET enable_sort = off", zone);
-        setting.leave = "SET TimeZone = 'UTC';\nRESET enable_sort";
-    } else {
-        (void)snprintf(enter, sizeof enter, "SET %s = '%s'", s->is_pg ? "TimeZone" : "time_zone",
-                       zone);
-    }
-    if (s->is_pg && q->zone != NULL && q->returns_columns) {
-        add_printed_in_utc(&sql, dr_str_text(&q->text));
-    } else {
-        dr_str_add(&sql, dr_str_text(&q->text));
-    }
-    return dr_sqldb_run_with(s->db, &setting, sql.data, q->bind, q->bind_count, affected, row, arg,
-                             err);
 }
 
 /* ---- the moment of a survey ---- */

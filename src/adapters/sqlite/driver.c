@@ -105,21 +105,31 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
     return rc;
 }
 
+static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const char *sql,
+                                 const struct dr_value *param, uint32_t param_count,
+                                 dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+{
+    const char *tail = sql + strlen(sqlite3_sql(st));
+    if (tail[strspn(tail, " \t\r\n;")] != '\0') {
+        return dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
+                       tail);
+    }
+    for (uint32_t i = 0; i < param_count; i++) {
+        DR_TRY(sqlite_bind(n, st, (int)i + 1, &param[i], err));
+    }
+    n->writes += !sqlite3_stmt_readonly(st);
+    return read_rows(n, st, row, arg, err);
+}
+
 static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
                                   const struct dr_value *param, uint32_t param_count,
                                   dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     sqlite3_stmt *st = NULL;
     bool is_cached = param_count > 0 && strlen(sql) <= CACHED_SQL_BYTES_MAX;
-    enum dr_code rc =
-        is_cached ? sqlite_prepare(n, sql, &st, err) : dr_sqlite_prepare(&n->sql, sql, &st, err);
-    for (uint32_t i = 0; rc == DR_OK && i < param_count; i++) {
-        rc = sqlite_bind(n, st, (int)i + 1, &param[i], err);
-    }
-    if (rc == DR_OK) {
-        n->writes += !sqlite3_stmt_readonly(st);
-        rc = read_rows(n, st, row, arg, err);
-    }
+    DR_TRY(is_cached ? sqlite_prepare(n, sql, &st, err)
+                     : dr_sqlite_prepare(&n->sql, sql, &st, err));
+    const enum dr_code rc = run_prepared(n, st, sql, param, param_count, row, arg, err);
     if (is_cached) {
         sqlite_done(st);
     } else {

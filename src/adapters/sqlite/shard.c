@@ -287,19 +287,13 @@ static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *tex
     return code;
 }
 
-enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err)
+enum dr_code sqlite_shard_connect(void *impl, struct dr_sqldb **out, struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
     DR_TRY(sqlite_node_find(impl, "main", &n, err));
-    if (strcmp(statement, "ROLLBACK") == 0) {
-        dr_sqlite_rollback(&n->sql);
-        return DR_OK;
-    }
-    if (strcmp(statement, "BEGIN") == 0) {
-        return sqlite_begin_write(n, err);
-    }
-    return strcmp(statement, "COMMIT") == 0 ? sqlite_commit(n, err)
-                                            : run_one(n, statement, texts, err);
+    DR_TRY(sqlite_node_open_loader(n, err));
+    *out = n->db;
+    return DR_OK;
 }
 
 static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,

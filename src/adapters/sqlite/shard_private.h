@@ -69,7 +69,7 @@ enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, s
 /* ---- shard.c ---- */
 enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
                                  const char *extra, const json_t *definition, struct dr_err *err);
-enum dr_code sqlite_shard_sql(void *impl, const char *statement, json_t *texts, struct dr_err *err);
+enum dr_code sqlite_shard_connect(void *impl, struct dr_sqldb **out, struct dr_err *err);
 enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
                                struct dr_err *err);
 enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,

@@ -173,7 +173,7 @@ static const struct dr_shard_ops shard_ops = {
     .compare = sqlite_shard_compare,
     .facts = sqlite_shard_facts,
     .records = sqlite_shard_records,
-    .sql = sqlite_shard_sql,
+    .connect = sqlite_shard_connect,
     .layout = &sqlite_layout_ops,
 };
 

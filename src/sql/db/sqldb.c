@@ -12,7 +12,6 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "sql/db/sqldb_catalog.h"
-#include "sql/db/sqldb_enclose.h"
 #include "sql/db/sqldb_fence.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/db/sqldb_url.h"
@@ -27,7 +26,7 @@ struct dr_sqldb {
     void *impl; /* NULL: not connected */
     bool is_borrowed;
     bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
-    bool is_enclosed;    /* sqldb_enclose.h */
+    bool keeps_locks;    /* see dr_sqldb_keep_locks */
     bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
     char *url;
     char *database; /* copied once, so that info's pointers stay valid */
@@ -91,10 +90,10 @@ static const struct transaction_words *words_of(const struct dr_sqldb *db)
     /* START TRANSACTION would end LOCK TABLES. */
     static const struct transaction_words locked = {
         {"SET autocommit = 0"}, {"SET autocommit = 1"}, {"ROLLBACK", "SET autocommit = 1"}};
-    if (db->is_enclosed && db->info.dialect == DR_SQL_MARIADB) {
+    if (db->keeps_locks && db->info.dialect == DR_SQL_MARIADB) {
         return &locked;
     }
-    return db->is_pinned || db->is_enclosed ? &nested : &plain;
+    return db->is_pinned || db->keeps_locks ? &nested : &plain;
 }
 
 static enum dr_code run_words(struct dr_sqldb *db, const char *const sql[2], struct dr_err *err)
@@ -290,7 +289,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
         return;
     }
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
-    db->opened.needs_reset |= db->tx != TX_NONE || db->is_enclosed;
+    db->opened.needs_reset |= db->tx != TX_NONE || db->keeps_locks;
     if (db->impl != NULL && !db->is_borrowed && !sqldb_spare_keep(db->url, &db->opened)) {
         disconnect(db);
     }
@@ -348,7 +347,7 @@ static enum dr_code ensure_ready(struct dr_sqldb *db, struct dr_err *err)
                       "the connection was lost inside a transaction; the server rolls it back");
         return lose_transaction(db, DR_UNREACHABLE);
     }
-    return db->is_enclosed ? dr_fail(err, DR_UNREACHABLE, "the connection was lost, and its locks")
+    return db->keeps_locks ? dr_fail(err, DR_UNREACHABLE, "the connection was lost, and its locks")
                            : connect_now(db, err);
 }
 
@@ -383,10 +382,7 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
     bool is_harmless = row != NULL && is_reading(sql);
     /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
     bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
-    enum dr_code rc = DR_OK;
-    if (is_shielded) {
-        rc = run_plain(db, "SAVEPOINT drover_pin", err);
-    }
+    enum dr_code rc = is_shielded ? run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
     if (rc == DR_OK && enter != NULL) {
         rc = run_plain(db, enter, err);
     }
@@ -521,11 +517,8 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     }
     db->tx = TX_NONE;
     DR_TRY(dr_sqldb_watch(db, false, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = ensure_ready(db, err)) != DR_OK) {
-        return rc;
-    }
-    rc = limit_idling(db, err);
+    DR_TRY(ensure_ready(db, err));
+    enum dr_code rc = limit_idling(db, err);
     if (rc == DR_OK) {
         rc = run_words(db, words_of(db)->begin, err);
     }
@@ -610,18 +603,18 @@ void dr_sqldb_unpin(struct dr_sqldb *db)
     }
 }
 
-enum dr_code dr_sqldb_enclose(struct dr_sqldb *db, bool is_on, struct dr_err *err)
+enum dr_code dr_sqldb_keep_locks(struct dr_sqldb *db, bool is_on, struct dr_err *err)
 {
     bool is_postgres = db->info.dialect == DR_SQL_POSTGRES;
     if (is_on) {
         enum dr_code rc = is_postgres ? dr_sqldb_begin(db, err) : ensure_ready(db, err);
-        db->is_enclosed = rc == DR_OK;
+        db->keeps_locks = rc == DR_OK;
         db->tx = TX_NONE;
         return rc;
     }
     dr_sqldb_rollback(db);
-    db->tx = db->is_enclosed && is_postgres ? TX_OPEN : TX_NONE;
-    db->is_enclosed = false;
+    db->tx = db->keeps_locks && is_postgres ? TX_OPEN : TX_NONE;
+    db->keeps_locks = false;
     return DR_OK;
 }
 

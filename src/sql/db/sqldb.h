@@ -100,6 +100,11 @@ bool dr_sqldb_in_transaction(const struct dr_sqldb *db);
  * both outside a transaction. */
 DR_MUST enum dr_code dr_sqldb_pin(struct dr_sqldb *db, struct dr_err *err);
 void dr_sqldb_unpin(struct dr_sqldb *db);
+/* Lets code that knows nothing of a table's lock work on the connection that holds it. While it is
+ * on, transactions do not release the session's table locks, and a lost connection is not opened
+ * again. On PostgreSQL they are savepoints in one transaction, which is open after the call that
+ * ends this: commit it or roll it back. Not for SQLite. */
+DR_MUST enum dr_code dr_sqldb_keep_locks(struct dr_sqldb *db, bool is_on, struct dr_err *err);
 /* Is the connection still usable? After a lost one the next call connects again by itself, unless a
  * transaction was open. */
 bool dr_sqldb_is_alive(const struct dr_sqldb *db);
@@ -138,9 +143,6 @@ struct dr_sqldb_input {
 DR_MUST enum dr_code dr_sqldb_feed(struct dr_sqldb *db, const char *sql,
                                    const struct dr_sqldb_input *input, uint64_t *affected_out,
                                    struct dr_err *err);
-
-/* Append "name" with quotes doubled. */
-void dr_sql_quote_name(struct dr_str *out, const char *name);
 
 /* Copies rows from one server to others of the same kind, byte for byte, without parsing them: COPY
  * to COPY, or the text protocol to LOAD DATA (to REPLACE where the server allows no LOCAL). Memory

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parts of sqldb.h that need nothing of a connection's state: single values and names. */
+/* Reads single values. Needs nothing of a connection's state. */
 #include <string.h>
+#include <strings.h>
 
-#include "sql/db/sqldb.h"
+#include "sql/db/script.h"
 
 struct first_value {
     struct dr_arena *a;
@@ -46,14 +47,48 @@ bool dr_sqldb_is_utc(const char *zone)
     return strcmp(zone, "UTC") == 0 || strcmp(zone, "Etc/UTC") == 0 || strcmp(zone, "+00:00") == 0;
 }
 
-void dr_sql_quote_name(struct dr_str *out, const char *name)
+int64_t dr_sql_int(const struct dr_value *v)
 {
-    dr_str_addc(out, '"');
-    for (; *name != '\0'; name++) {
-        if (*name == '"') {
-            dr_str_addc(out, '"');
-        }
-        dr_str_addc(out, *name);
+    char buf[32];
+    int64_t i = 0;
+    size_t length = 0;
+    if (v->type == DR_V_INT) {
+        return v->i;
     }
-    dr_str_addc(out, '"');
+    if (v->type == DR_V_REAL) {
+        return v->r >= 9.2e18 ? INT64_MAX : v->r <= -9.2e18 ? INT64_MIN : (int64_t)v->r;
+    }
+    if (v->type != DR_V_TEXT) {
+        return 0;
+    }
+    const char *text = v->data;
+    while (length < v->len && length + 1 < sizeof buf &&
+           ((text[length] >= '0' && text[length] <= '9') || (length == 0 && text[0] == '-'))) {
+        buf[length] = text[length];
+        length++;
+    }
+    buf[length] = '\0';
+    return dr_parse_i64(buf, &i) ? i : length > 18 ? INT64_MAX : 0;
+}
+
+char *dr_sql_text(struct dr_arena *a, const struct dr_value *v)
+{
+    if (v->type == DR_V_INT) {
+        return dr_arena_printf(a, "%lld", (long long)v->i);
+    }
+    if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
+        return NULL;
+    }
+    char *copy = dr_arena_alloc(a, v->len + 1);
+    if (v->len > 0) {
+        memcpy(copy, v->data, v->len);
+    }
+    copy[v->len] = '\0';
+    return copy;
+}
+
+bool dr_sql_is(const struct dr_value *v, const char *text)
+{
+    return (v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len == strlen(text) &&
+           strncasecmp(v->data, text, v->len) == 0;
 }

@@ -142,22 +142,23 @@ static void repair(struct sql_run *r, struct sql_item *item, const char *zone)
     const char *comma = "";
     sql_rows_try(r);
     (void)sql_rows_enter_zone(r, zone, (struct sql_list){&item, 1}, &t->key);
-    dr_str_addf(&r->text, "UPDATE %s%s SET ", r->dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
+    dr_str_addf(&r->x.text, "UPDATE %s%s SET ", r->x.dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
                 t->from);
     for (uint32_t i = 0; i < t->pair_count; i++) {
         const struct sql_pair *p = &t->pair[i];
         if (p->is_written && (item->differs[i] || p->to->is_stamped)) {
-            dr_str_addf(&r->text, "%s%s = ", comma, p->to->quoted);
+            dr_str_addf(&r->x.text, "%s%s = ", comma, p->to->quoted);
             sql_rows_add_cell(r, item, i);
             comma = ", ";
         }
     }
-    dr_str_add(&r->text, " WHERE ");
+    dr_str_add(&r->x.text, " WHERE ");
     sql_rows_add_key_match(r, item);
-    uint64_t changed = sql_rows_send(r, NULL, NULL);
+    dr_sql_send(&r->x, NULL, NULL);
+    uint64_t changed = r->x.count;
     sql_rows_use_zone(r, false);
-    bool is_denied = r->rc == DR_DENIED || r->rc == DR_INPUT; /* or an identity column */
-    r->rc = is_denied ? DR_OK : r->rc;
+    bool is_denied = r->x.rc == DR_DENIED || r->x.rc == DR_INPUT; /* or an identity column */
+    r->x.rc = is_denied ? DR_OK : r->x.rc;
     if (sql_rows_end_try(r, !is_denied && changed == 1) && !is_denied) {
         r->has_repaired = true;
     }
@@ -172,7 +173,7 @@ static bool repair_all(struct sql_run *r, struct sql_list items, const char *zon
         bool can_repair = false;
         if (item->found == 0 && item->differs != NULL && find_culprit(item, &can_repair) != NULL &&
             can_repair) {
-            if (r->dialect == DR_SQL_SQLITE) {
+            if (r->x.dialect == DR_SQL_SQLITE) {
                 sql_rows_mute(r, item->target->table->firm_triggers == NULL);
             }
             repair(r, item, zone);
@@ -206,10 +207,10 @@ void sql_rows_mend(struct sql_run *r, const struct sql_target *t, bool is_last_t
             item->found == 0 && item->differs != NULL ? find_culprit(item, &can_repair) : NULL;
         if (p != NULL) {
             sql_rows_reject(item, DR_REJECT_TRIGGERED,
-                            sql_rows_format(r,
-                                            "it is in the table, but a trigger has changed %s, and "
-                                            "the old value cannot be set again",
-                                            p->to->name));
+                            dr_sql_format(&r->x,
+                                          "it is in the table, but a trigger has changed %s, and "
+                                          "the old value cannot be set again",
+                                          p->to->name));
         }
     }
 }
@@ -241,8 +242,8 @@ static void reject_violation(struct sql_run *r, struct sql_item *item)
 {
     const struct dr_sql_table *t = item->target->table;
     bool is_unique = item->violation < 0;
-    r->refusal.kind = is_unique ? DR_REFUSAL_UNIQUE : DR_REFUSAL_PARENT;
-    dr_copy_text(r->refusal.name, sizeof r->refusal.name,
+    r->x.refusal.kind = is_unique ? DR_REFUSAL_UNIQUE : DR_REFUSAL_PARENT;
+    dr_copy_text(r->x.refusal.name, sizeof r->x.refusal.name,
                  is_unique ? t->unique[-item->violation - 1].name
                            : t->foreign_key[item->violation - 1].name);
     sql_rows_reject_refused(r, item);
@@ -274,9 +275,9 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t)
         } else {
             sql_rows_reject_altered(r, item, find_culprit(item, &can_repair));
             if (!t->table->is_transactional && t->is_key_enforced) {
-                dr_str_addf(&r->text, "DELETE FROM %s WHERE ", t->from);
+                dr_str_addf(&r->x.text, "DELETE FROM %s WHERE ", t->from);
                 sql_rows_add_key_match(r, item);
-                (void)sql_rows_send(r, NULL, NULL);
+                dr_sql_send(&r->x, NULL, NULL);
             }
         }
         rejected += item->state != SQL_WRITTEN;

@@ -39,7 +39,7 @@ struct dr_value sql_rows_trim(const struct dr_value *v)
  * is a text type, and is compared byte for byte. */
 static bool is_parsed_json(const struct sql_run *r, const struct sql_pair *p)
 {
-    return r->dialect == DR_SQL_MARIADB && p->to != NULL && strcmp(p->to->base_type, "json") == 0;
+    return r->x.dialect == DR_SQL_MARIADB && p->to != NULL && strcmp(p->to->base_type, "json") == 0;
 }
 
 /* Appends JSON text without the zeros at the end of its numbers' fractions. */
@@ -88,7 +88,7 @@ void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
     }
     /* One column of SQLite can hold 1 and '1', or a text and a blob with the same bytes. */
     bool keeps_type =
-        r->dialect == DR_SQL_SQLITE && p->to != NULL &&
+        r->x.dialect == DR_SQL_SQLITE && p->to != NULL &&
         (v->type == DR_V_BLOB || p->to->logical == DR_LOGICAL_BINARY || p->to->type[0] == '\0');
     if (p->is_loose && v->type != DR_V_NULL && !keeps_type) {
         end[1] = DR_V_TEXT;

@@ -61,10 +61,10 @@ static void move_fields(struct sql_run *r, struct sql_item *item, const struct m
     size_t lost_bytes = 0;
     if (split(sql_rows_text(r, &item->value[m->pair]), m->field, m->old_count) != m->old_count) {
         sql_rows_reject(item, DR_REJECT_ALTERED,
-                        sql_rows_format(r,
-                                        "the type of column %s has other attributes now; leave the "
-                                        "column out with --drop-column %s",
-                                        p->from->name, p->from->name));
+                        dr_sql_format(&r->x,
+                                      "the type of column %s has other attributes now; leave the "
+                                      "column out with --drop-column %s",
+                                      p->from->name, p->from->name));
         return;
     }
     for (size_t k = 0; k < m->old_count; k++) {
@@ -77,7 +77,7 @@ static void move_fields(struct sql_run *r, struct sql_item *item, const struct m
         lost_bytes -= f.bytes;
     }
     dr_str_addc(&text, ')');
-    const char *moved = sql_rows_take(r, &text);
+    const char *moved = dr_sql_keep(&r->x, &text);
     if (lost_bytes > 0 && !p->converts && r->is_writing) {
         sql_rows_reject_altered(r, item, p);
     } else {

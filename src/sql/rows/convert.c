@@ -26,7 +26,7 @@ void sql_rows_set_value(struct sql_run *r, struct sql_item *item, uint32_t pair,
 {
     struct dr_value *own = (struct dr_value *)item->value;
     if (item->value == item->row->value) {
-        own = dr_arena_memdup(r->arena, own, item->target->pair_count * sizeof *own);
+        own = dr_arena_memdup(r->x.arena, own, item->target->pair_count * sizeof *own);
     }
     if (sql_rows_have(r, own != NULL)) {
         own[pair] = v;
@@ -52,7 +52,7 @@ static void prepare_value(struct sql_run *r, struct sql_item *item, uint32_t pai
 static bool is_label_reused(struct sql_run *r, const struct sql_target *t, const char *column,
                             const char *label)
 {
-    const char *prefix = sql_rows_format(r, "%s:", column);
+    const char *prefix = dr_sql_format(&r->x, "%s:", column);
     const char *option;
     json_t *value;
     json_object_foreach(json_object_get(t->place.fit, "rename_column"), option, value)
@@ -98,23 +98,23 @@ static void rename_labels(struct sql_run *r, struct sql_target *t, uint32_t pair
         }
         struct dr_value v = item->value[pair];
         const char *old = sql_rows_text(r, &v);
-        v.data = dr_fit_column_name(&t->place, sql_rows_format(r, "%s:%s", column, old));
+        v.data = dr_fit_column_name(&t->place, dr_sql_format(&r->x, "%s:%s", column, old));
         if (v.data != NULL) {
             v.len = strlen(v.data);
             sql_rows_set_value(r, item, pair, v);
         } else if (has_reused_label(p, old)) {
             sql_rows_reject(item, DR_REJECT_ALTERED,
-                            sql_rows_format(r,
-                                            "its label in column %s was renamed, and a new label "
-                                            "has that name; map it with --rename-column %s:OLD=NEW",
-                                            column, column));
+                            dr_sql_format(&r->x,
+                                          "its label in column %s was renamed, and a new label "
+                                          "has that name; map it with --rename-column %s:OLD=NEW",
+                                          column, column));
         } else if (r->is_writing && is_label_reused(r, t, column, old)) {
             sql_rows_reject(item, DR_REJECT_ALTERED,
-                            sql_rows_format(r,
-                                            "an option gives its label in column %s to other rows; "
-                                            "map that label too with --rename-column %s:OLD=NEW, "
-                                            "to itself if the two were merged",
-                                            column, column));
+                            dr_sql_format(&r->x,
+                                          "an option gives its label in column %s to other rows; "
+                                          "map that label too with --rename-column %s:OLD=NEW, "
+                                          "to itself if the two were merged",
+                                          column, column));
         }
     }
 }
@@ -127,7 +127,7 @@ static void reject_altered(const struct conversion *c, struct sql_item *item)
         sql_rows_reject_altered(c->run, item, p);
     }
     if (p->zone_advice != NULL) { /* only known while writing */
-        item->reason = sql_rows_format(c->run, "%s. It %s", item->reason, p->zone_advice);
+        item->reason = dr_sql_format(&c->run->x, "%s. It %s", item->reason, p->zone_advice);
     }
 }
 
@@ -144,13 +144,13 @@ static enum dr_code take_converted(void *arg, const struct dr_value *v, uint32_t
         v[3].type == DR_V_INT && v[3].i != 0 && p->from->logical != DR_LOGICAL_BINARY;
     if (!p->converts && !is_kept && !sql_rows_is_equal(r, p, &item->value[c->pair], &v[2])) {
         reject_altered(c, item);
-        return r->rc;
+        return r->x.rc;
     }
     if (dr_value_has_bytes(&value) && value.len > 0) {
-        value.data = dr_arena_memdup(r->arena, value.data, value.len);
+        value.data = dr_arena_memdup(r->x.arena, value.data, value.len);
     }
     sql_rows_set_value(r, item, c->pair, value);
-    return r->rc;
+    return r->x.rc;
 }
 
 /* PostgreSQL rounds 1.5 to an integer only if it is cast from a number. */
@@ -158,18 +158,18 @@ static void add_values(struct conversion *c)
 {
     struct sql_run *r = c->run;
     const struct sql_pair *p = &c->target->pair[c->pair];
-    bool is_cast = r->dialect == DR_SQL_POSTGRES;
+    bool is_cast = r->x.is_pg;
     bool is_rounded = p->to->logical == DR_LOGICAL_INTEGER && p->from->charset == NULL;
     for (size_t i = 0; i < c->items.count; i++) {
-        dr_str_addf(&r->text, "%s(%zu, ", i > 0 ? "," : "", i);
+        dr_str_addf(&r->x.text, "%s(%zu, ", i > 0 ? "," : "", i);
         sql_rows_add_value(r, c->target->table, c->old.type != NULL ? &c->old : p->to, p->charset,
                            &c->items.at[i]->value[c->pair]);
         if (is_cast && c->old.type != NULL) {
-            dr_str_addf(&r->text, "::%s", c->old.type);
+            dr_str_addf(&r->x.text, "::%s", c->old.type);
         } else if (is_cast) {
-            dr_str_addf(&r->text, "%s::%s", is_rounded ? "::numeric" : "", p->to->type);
+            dr_str_addf(&r->x.text, "%s::%s", is_rounded ? "::numeric" : "", p->to->type);
         }
-        dr_str_addc(&r->text, ')');
+        dr_str_addc(&r->x.text, ')');
     }
 }
 
@@ -183,13 +183,14 @@ static bool try_on_postgres(struct conversion *c)
     sql_rows_try(r);
     /* Without the option, no other result that depends on the zone is accepted. */
     sql_rows_use_zone(r, c->old.type != NULL && (p->converts || to->logical == DR_LOGICAL_TEXT));
-    dr_str_addf(&r->text, "SELECT drover_n, %s, %s, drover_old::%s = %s::%s FROM (VALUES ",
+    dr_str_addf(&r->x.text, "SELECT drover_n, %s, %s, drover_old::%s = %s::%s FROM (VALUES ",
                 to->read, p->converts ? "NULL" : p->read, as, to->quoted, as);
     add_values(c);
-    dr_str_addf(&r->text, ") v (drover_n, drover_old), LATERAL (SELECT drover_old::%s) ", to->type);
+    dr_str_addf(&r->x.text, ") v (drover_n, drover_old), LATERAL (SELECT drover_old::%s) ",
+                to->type);
     /* Sorting converts every value before the first one is sent. */
-    dr_str_addf(&r->text, "w (%s) ORDER BY 1", to->quoted);
-    (void)sql_rows_send(r, take_converted, c);
+    dr_str_addf(&r->x.text, "w (%s) ORDER BY 1", to->quoted);
+    dr_sql_send(&r->x, take_converted, c);
     sql_rows_use_zone(r, false);
     return sql_rows_end_try(r, true);
 }
@@ -199,28 +200,28 @@ static bool try_items(struct conversion *c)
 {
     struct sql_run *r = c->run;
     const struct sql_pair *p = &c->target->pair[c->pair];
-    if (r->dialect == DR_SQL_POSTGRES) {
+    if (r->x.is_pg) {
         return try_on_postgres(c);
     }
     const bool is_cast = c->old.type != NULL;
     const bool is_text =
         p->to->logical == DR_LOGICAL_TEXT && !dr_is_listed(p->to->base_type, "enum set");
-    const char *converted = sql_rows_format(r, "drover_converted (drover_n, %s)", p->to->quoted);
-    sql_rows_exec(r, "DELETE FROM drover_converted");
-    dr_str_addf(&r->text, "INSERT INTO %s VALUES ", is_cast ? "drover_archived" : converted);
+    const char *converted = dr_sql_format(&r->x, "drover_converted (drover_n, %s)", p->to->quoted);
+    dr_sql_command(&r->x, "DELETE FROM drover_converted");
+    dr_str_addf(&r->x.text, "INSERT INTO %s VALUES ", is_cast ? "drover_archived" : converted);
     add_values(c);
     if (is_cast) { /* ALTER TABLE itself would commit. It reads a value as the new type's kind. */
         const bool is_number =
             p->to->logical == DR_LOGICAL_INTEGER && c->old.logical != DR_LOGICAL_BINARY;
         const bool is_bits = strcmp(c->old.base_type, "bit") == 0;
-        const bool is_label = dr_sqldb_info(r->db)->is_mysql && !is_bits &&
+        const bool is_label = dr_sqldb_info(r->x.db)->is_mysql && !is_bits &&
                               dr_is_listed(p->to->base_type, "enum set");
-        sql_rows_exec(r, "DELETE FROM drover_archived");
-        (void)sql_rows_send(r, NULL, NULL);
+        dr_sql_command(&r->x, "DELETE FROM drover_archived");
+        dr_sql_send(&r->x, NULL, NULL);
         if (sql_rows_forgive(r)) {
             return false;
         }
-        dr_str_addf(&r->text, "INSERT INTO %s SELECT n, %s FROM drover_archived", converted,
+        dr_str_addf(&r->x.text, "INSERT INTO %s SELECT n, %s FROM drover_archived", converted,
                     is_number || (is_bits && is_text) ? "v + 0"
                     : is_text || is_label             ? "CONCAT(v)"
                                                       : "v");
@@ -228,13 +229,14 @@ static bool try_items(struct conversion *c)
     /* A text may be cut, as by a cast. A number is never clamped, and no word becomes ''. */
     r->is_lenient = r->is_lenient || (p->converts && is_text);
     sql_rows_use_zone(r, is_cast);
-    (void)sql_rows_send(r, NULL, NULL);
+    dr_sql_send(&r->x, NULL, NULL);
     sql_rows_use_zone(r, false);
     if (sql_rows_forgive(r)) {
         return false;
     }
-    dr_str_addf(&r->text, "SELECT drover_n, %s, %s, 0 FROM drover_converted", p->to->read, p->read);
-    (void)sql_rows_send(r, take_converted, c);
+    dr_str_addf(&r->x.text, "SELECT drover_n, %s, %s, 0 FROM drover_converted", p->to->read,
+                p->read);
+    dr_sql_send(&r->x, take_converted, c);
     return true;
 }
 
@@ -253,8 +255,8 @@ static void convert_chunk(struct conversion *c, struct sql_list chunk)
         }
         if (p->converts) {
             sql_rows_reject(chunk.at[i], DR_REJECT_REFUSED,
-                            sql_rows_format(r, "the value of column %s cannot be converted to %s",
-                                            p->from->name, p->to->type));
+                            dr_sql_format(&r->x, "the value of column %s cannot be converted to %s",
+                                          p->from->name, p->to->type));
         } else {
             reject_altered(c, chunk.at[i]);
         }
@@ -267,9 +269,9 @@ static bool needs_cast(const struct sql_run *r, const struct sql_pair *p, const 
     const enum dr_logical_type from = p->from->logical;
     const enum dr_logical_type to = p->to->logical;
     if (from == DR_LOGICAL_TEXT && !dr_is_listed(base_type, "bpchar enum set")) {
-        return to == DR_LOGICAL_TIMESTAMPTZ && (p->converts || r->dialect == DR_SQL_MARIADB);
+        return to == DR_LOGICAL_TIMESTAMPTZ && (p->converts || r->x.dialect == DR_SQL_MARIADB);
     }
-    return from != to || (r->dialect == DR_SQL_POSTGRES && from != DR_LOGICAL_INTEGER);
+    return from != to || (r->x.is_pg && from != DR_LOGICAL_INTEGER);
 }
 
 /* The archived type is only a text from a file, so the server spells it. */
@@ -281,7 +283,7 @@ static bool prepare_postgres_cast(struct sql_run *r, const struct sql_pair *p,
         return false;
     }
     old->base_type = old->type;
-    dr_str_addf(&r->text, "SELECT NULL::%s::%s LIMIT 0", old->type, p->to->type);
+    dr_str_addf(&r->x.text, "SELECT NULL::%s::%s LIMIT 0", old->type, p->to->type);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK;
 }
 
@@ -297,18 +299,18 @@ static bool prepare_mariadb_cast(struct sql_run *r, const struct sql_pair *p,
     }
     const bool is_type = regexec(&pattern, old->type, 2, match, 0) == 0;
     regfree(&pattern);
-    old->base_type = is_type ? sql_rows_format(r, "%.*s", (int)match[1].rm_eo, old->type) : NULL;
+    old->base_type = is_type ? dr_sql_format(&r->x, "%.*s", (int)match[1].rm_eo, old->type) : NULL;
     if (!is_type || !needs_cast(r, p, old->base_type)) {
         return false;
     }
-    sql_rows_exec(r, "DROP TEMPORARY TABLE IF EXISTS drover_archived");
+    dr_sql_command(&r->x, "DROP TEMPORARY TABLE IF EXISTS drover_archived");
     dr_str_addf(
-        &r->text,
+        &r->x.text,
         "CREATE TEMPORARY TABLE drover_archived (n INT PRIMARY KEY, v %.*s NULL) CHARSET %s",
         (int)match[0].rm_eo, old->type, old->charset == NULL ? "utf8mb4" : old->charset);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK ||
            ((old->logical == DR_LOGICAL_TIMESTAMPTZ || p->to->logical == DR_LOGICAL_TIMESTAMPTZ) &&
-            dr_sqldb_info(r->db)->zone[0] != '\0');
+            dr_sqldb_info(r->x.db)->zone[0] != '\0');
 }
 
 static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pair,
@@ -319,11 +321,11 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
     struct sql_item *at[CHUNK_ITEMS];
     struct sql_list chunk = {at, 0};
     size_t bytes = 0;
-    if (r->sql->create_scratch != NULL) {
-        sql_rows_exec(r, r->sql->drop_scratch);
-        dr_str_addf(&r->text, r->sql->create_scratch, p->to->quoted, t->table->quoted);
-        (void)sql_rows_send(r, NULL, NULL);
-        if (r->rc == DR_DENIED) {
+    if (r->x.syntax->create_scratch != NULL) {
+        dr_sql_command(&r->x, r->x.syntax->drop_scratch);
+        dr_str_addf(&r->x.text, r->x.syntax->create_scratch, p->to->quoted, t->table->quoted);
+        dr_sql_send(&r->x, NULL, NULL);
+        if (r->x.rc == DR_DENIED) {
             dr_wrap(&r->err, "converting column %s needs the privilege CREATE TEMPORARY TABLES",
                     p->from->name);
         }
@@ -340,11 +342,11 @@ static void convert_column(struct sql_run *r, struct sql_target *t, uint32_t pai
             bytes = 0;
         }
     }
-    if (r->sql->drop_scratch != NULL) {
-        sql_rows_exec(r, r->sql->drop_scratch);
+    if (r->x.syntax->drop_scratch != NULL) {
+        dr_sql_command(&r->x, r->x.syntax->drop_scratch);
     }
-    if (old.type != NULL && r->dialect == DR_SQL_MARIADB) {
-        sql_rows_exec(r, "DROP TEMPORARY TABLE drover_archived");
+    if (old.type != NULL && r->x.dialect == DR_SQL_MARIADB) {
+        dr_sql_command(&r->x, "DROP TEMPORARY TABLE drover_archived");
     }
     p->charset = p->to->charset;
     p->read = p->to->read;
@@ -365,11 +367,11 @@ static void check_size(struct sql_run *r, struct sql_item *item)
         item->bytes += bytes + sizeof v->i;
         if (r->packet_bytes > 0 && bytes > r->packet_bytes) {
             sql_rows_reject(item, DR_REJECT_REFUSED,
-                            sql_rows_format(r,
-                                            "column %s has %zu bytes; raise the server's "
-                                            "max_allowed_packet, which is %" PRIu64,
-                                            t->pair[t->written.at[k]].from->name, bytes,
-                                            r->packet_bytes));
+                            dr_sql_format(&r->x,
+                                          "column %s has %zu bytes; raise the server's "
+                                          "max_allowed_packet, which is %" PRIu64,
+                                          t->pair[t->written.at[k]].from->name, bytes,
+                                          r->packet_bytes));
         }
     }
 }
@@ -395,8 +397,8 @@ void sql_rows_convert(struct sql_run *r, struct sql_target *t)
         }
         sql_rows_follow_attributes(r, t, pair);
         if (p->is_retyped && !p->is_foreign && !r->load->is_history &&
-            ((r->dialect == DR_SQL_POSTGRES && prepare_postgres_cast(r, p, &old)) ||
-             (r->dialect == DR_SQL_MARIADB && prepare_mariadb_cast(r, p, &old)))) {
+            ((r->x.is_pg && prepare_postgres_cast(r, p, &old)) ||
+             (r->x.dialect == DR_SQL_MARIADB && prepare_mariadb_cast(r, p, &old)))) {
             convert_column(r, t, pair, old);
         }
         for (size_t i = 0; p->is_loose && i < t->item_count; i++) {

@@ -132,9 +132,9 @@ void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
     }
     const struct dr_difference d = {.kind = DR_TABLE_EFFECTS,
                                     .table = t->shown,
-                                    .to = sql_rows_take(r, &out),
+                                    .to = dr_sql_keep(&r->x, &out),
                                     .is_settled = true};
     if (d.to[0] != '\0') {
-        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
+        r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
     }
 }

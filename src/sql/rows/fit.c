@@ -20,7 +20,7 @@ static void differ(struct fitting *f, struct dr_difference d)
     struct sql_run *r = f->run;
     d.table = f->target->shown;
     if (sql_rows_ok(r) && !f->target->is_quiet) {
-        r->rc = dr_restore_differ(r->load->restore, &d, &r->err);
+        r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
     }
 }
 
@@ -36,7 +36,7 @@ static void obstruct(struct fitting *f, const char *reason)
 {
     const char *before = f->target->obstacle;
     f->target->obstacle =
-        before == NULL ? reason : sql_rows_format(f->run, "%s. Also, %s", before, reason);
+        before == NULL ? reason : dr_sql_format(&f->run->x, "%s. Also, %s", before, reason);
 }
 
 /* ---- the table ---- */
@@ -48,17 +48,17 @@ static struct sql_known *find_renamed(struct fitting *f, const char *name, bool 
     if (k != NULL || dot == NULL) {
         return k;
     }
-    const char *schema = sql_rows_format(f->run, "%.*s", (int)(dot - name), name);
-    bool is_possible = f->run->dialect != DR_SQL_SQLITE || strcmp(schema, "main") == 0;
+    const char *schema = dr_sql_format(&f->run->x, "%.*s", (int)(dot - name), name);
+    bool is_possible = f->run->x.dialect != DR_SQL_SQLITE || strcmp(schema, "main") == 0;
     return is_possible ? sql_rows_know(f->run, schema, dot + 1, must_lock) : NULL;
 }
 
 const struct dr_sql_table *sql_rows_find_table(struct sql_run *r, const char *schema,
                                                const char *table)
 {
-    const char *dot = r->dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
+    const char *dot = r->x.dialect == DR_SQL_SQLITE ? NULL : strchr(table, '.');
     dot = dot != NULL && sql_rows_know(r, schema, table, false) == NULL ? dot : NULL;
-    schema = dot == NULL ? schema : sql_rows_format(r, "%.*s", (int)(dot - table), table);
+    schema = dot == NULL ? schema : dr_sql_format(&r->x, "%.*s", (int)(dot - table), table);
     const struct dr_sql_shape shape = {.schema = schema, .table = dot == NULL ? table : dot + 1};
     struct fitting f = {r, NULL, &shape, {r->load->restore->fit, shape.schema, shape.table, NULL}};
     const char *name = dr_fit_table_name(&f.place);
@@ -77,7 +77,7 @@ static enum dr_code take_ancestor(void *arg, const struct dr_value *v, uint32_t 
                                    sql_rows_text(f->run, &v[1]), f->place.ancestor};
         f->place.ancestor = p;
     }
-    return f->run->rc;
+    return f->run->x.rc;
 }
 
 static void find_table(struct fitting *f, bool must_lock)
@@ -93,17 +93,17 @@ static void find_table(struct fitting *f, bool must_lock)
     }
     if (t->known == NULL) {
         differ(f, (struct dr_difference){.kind = DR_TABLE_MISSING, .to = name});
-        obstruct(f, sql_rows_format(f->run,
-                                    "table %s does not exist, or this login cannot see it; create "
-                                    "it, or name its successor with --rename-table %s=NEW",
-                                    t->shown, f->shape->table));
+        obstruct(f, dr_sql_format(&f->run->x,
+                                  "table %s does not exist, or this login cannot see it; create "
+                                  "it, or name its successor with --rename-table %s=NEW",
+                                  t->shown, f->shape->table));
         return;
     }
     t->table = t->known->table;
-    t->from = sql_rows_format(f->run, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
-    if (f->run->dialect == DR_SQL_POSTGRES && json_object_size(f->place.fit) > 0) {
+    t->from = dr_sql_format(&f->run->x, "%s%s", dr_sql_table_only(t->table), t->table->quoted);
+    if (f->run->x.is_pg && json_object_size(f->place.fit) > 0) {
         sql_rows_bind(f->run, postgres_ancestors_sql, SQL_TEXTS(t->table->quoted));
-        (void)sql_rows_send(f->run, take_ancestor, f);
+        dr_sql_send(&f->run->x, take_ancestor, f);
     }
     t->place = f->place;
     const char *doubt = name == NULL && is_returning(f) && !f->shape->is_elsewhere
@@ -168,8 +168,9 @@ static bool has_fraction(enum dr_logical_type type)
 
 static const char *show_type(struct fitting *f, const struct dr_sql_column *c)
 {
-    return c->charset == NULL ? c->type
-                              : sql_rows_format(f->run, "%s character set %s", c->type, c->charset);
+    return c->charset == NULL
+               ? c->type
+               : dr_sql_format(&f->run->x, "%s character set %s", c->type, c->charset);
 }
 
 static void compare_types(struct fitting *f, struct sql_pair *p)
@@ -179,7 +180,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     bool is_typed = from->type != NULL;
     struct dr_str read = {0};
     p->charset = from->charset;
-    p->is_foreign = is_typed && sql_rows_is_foreign(f->run->dialect, f->shape->engine);
+    p->is_foreign = is_typed && sql_rows_is_foreign(f->run->x.dialect, f->shape->engine);
     p->is_retyped = is_typed && (p->is_foreign || strcmp(from->type, to->type) != 0 ||
                                  !dr_is_same_text(from->charset, to->charset));
     p->fill = to->is_nullable ? NULL : dr_fit_fill(&f->place, to->name);
@@ -193,7 +194,7 @@ static void compare_types(struct fitting *f, struct sql_pair *p)
     if (is_typed) {
         dr_sql_table_add_read(f->target->table, to, from->charset, &read);
     }
-    p->read = is_typed ? sql_rows_take(f->run, &read) : to->quoted;
+    p->read = is_typed ? dr_sql_keep(&f->run->x, &read) : to->quoted;
     if (p->is_retyped) {
         differ(f, (struct dr_difference){.kind = DR_COLUMN_RETYPED,
                                          .column = from->name,
@@ -216,18 +217,18 @@ static void drop_column(struct fitting *f, const struct sql_pair *p)
                                      .is_settled = is_settled});
     f->target->has_dropped = f->target->has_dropped || !from->is_generated;
     if (!is_settled && p->is_replaced) {
-        obstruct(f, sql_rows_format(f->run,
-                                    "the name %s belongs to another column now; leave the archived "
-                                    "one out with --drop-column %s, or say where it goes with "
-                                    "--rename-column %s=%s",
-                                    from->name, from->name, from->name,
-                                    p->successor != NULL ? p->successor : from->name));
+        obstruct(f, dr_sql_format(&f->run->x,
+                                  "the name %s belongs to another column now; leave the archived "
+                                  "one out with --drop-column %s, or say where it goes with "
+                                  "--rename-column %s=%s",
+                                  from->name, from->name, from->name,
+                                  p->successor != NULL ? p->successor : from->name));
     } else if (!is_settled) {
-        obstruct(f, sql_rows_format(f->run,
-                                    "column %s no longer exists; leave it out with --drop-column "
-                                    "%s, or name its successor with --rename-column %s=%s",
-                                    from->name, from->name, from->name,
-                                    p->successor != NULL ? p->successor : "NEW"));
+        obstruct(f, dr_sql_format(&f->run->x,
+                                  "column %s no longer exists; leave it out with --drop-column "
+                                  "%s, or name its successor with --rename-column %s=%s",
+                                  from->name, from->name, from->name,
+                                  p->successor != NULL ? p->successor : "NEW"));
     }
 }
 
@@ -305,10 +306,10 @@ static void fit_added(struct fitting *f, const struct dr_sql_column *c)
         t->fill[t->fill_count++] = (struct sql_fill){c, {.type = DR_V_NULL}};
     }
     if (!is_settled) {
-        obstruct(f, sql_rows_format(f->run,
-                                    "the new column %s is NOT NULL and has no default; give it a "
-                                    "value with --fill-column %s=VALUE",
-                                    c->name, c->name));
+        obstruct(f, dr_sql_format(&f->run->x,
+                                  "the new column %s is NOT NULL and has no default; give it a "
+                                  "value with --fill-column %s=VALUE",
+                                  c->name, c->name));
     }
 }
 
@@ -328,7 +329,7 @@ static void list_columns(struct fitting *f)
     for (uint32_t i = 0; i < t->fill_count; i++) {
         dr_str_addf(&names, ", %s", t->fill[i].column->quoted);
     }
-    t->names = sql_rows_take(f->run, &names);
+    t->names = dr_sql_keep(&f->run->x, &names);
     if (t->obstacle == NULL && (t->written.count == 0 || t->compared.count == 0)) {
         obstruct(f, "the table has none of the archived columns; name their successors with "
                     "--rename-column OLD=NEW");
@@ -387,7 +388,7 @@ void sql_rows_fit(struct sql_run *r, struct sql_target *t, bool must_lock)
     struct fitting f = {
         r, t, shape, {restore == NULL ? NULL : restore->fit, shape->schema, shape->table, NULL}};
     uint32_t count = shape->column_count;
-    t->shown = sql_rows_format(r, "%s.%s", shape->schema, shape->table);
+    t->shown = dr_sql_format(&r->x, "%s.%s", shape->schema, shape->table);
     find_table(&f, must_lock);
     if (t->table == NULL) {
         return;

@@ -30,7 +30,7 @@ bool sql_rows_read_float(const struct dr_sql_column *c, const struct dr_value *v
 
 static struct dr_value keep_text(struct sql_run *r, const struct dr_str *text)
 {
-    const void *copy = dr_arena_memdup(r->arena, dr_str_text(text), text->len + 1);
+    const void *copy = dr_arena_memdup(r->x.arena, dr_str_text(text), text->len + 1);
     return (struct dr_value){.type = DR_V_TEXT, .data = copy, .len = text->len};
 }
 
@@ -53,11 +53,11 @@ static void translate(struct sql_run *r, struct sql_item *item, uint32_t pair,
             sql_rows_set_value(r, item, pair, keep_text(r, text));
         } else {
             sql_rows_reject(item, DR_REJECT_REFUSED,
-                            sql_rows_format(r, "column %s cannot be converted from %s to Unicode",
-                                            p->from->name, p->charset));
+                            dr_sql_format(&r->x, "column %s cannot be converted from %s to Unicode",
+                                          p->from->name, p->charset));
         }
     } else if (v.type == DR_V_REAL && p->to->logical != DR_LOGICAL_FLOAT &&
-               (r->dialect != DR_SQL_SQLITE || p->to->logical == DR_LOGICAL_TEXT)) {
+               (r->x.dialect != DR_SQL_SQLITE || p->to->logical == DR_LOGICAL_TEXT)) {
         sql_rows_add_real(v.r, text);
         sql_rows_set_value(r, item, pair, keep_text(r, text));
     } else if (p->from->logical == DR_LOGICAL_FLOAT && sql_rows_read_float(p->to, &v, &real)) {
@@ -81,11 +81,11 @@ void sql_rows_translate(struct sql_run *r, struct sql_target *t, uint32_t pair)
     }
     dr_charsets_fini(&charsets);
     dr_str_clear(&text);
-    if (r->dialect == DR_SQL_POSTGRES && p->to->logical == DR_LOGICAL_TIMESTAMPTZ) {
+    if (r->x.is_pg && p->to->logical == DR_LOGICAL_TIMESTAMPTZ) {
         dr_str_addf(&text, "%s AT TIME ZONE 'UTC'", p->to->quoted);
     } else {
         dr_sql_table_add_read(t->table, p->to, NULL, &text);
     }
-    p->read = sql_rows_take(r, &text);
+    p->read = dr_sql_keep(&r->x, &text);
     p->charset = NULL;
 }

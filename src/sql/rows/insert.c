@@ -86,7 +86,7 @@ static bool can_feed_pair(const struct sql_run *r, const struct sql_pair *p)
     bool is_same_charset = p->charset == NULL || c->charset == NULL
                                ? p->charset == c->charset
                                : strcmp(p->charset, c->charset) == 0;
-    if (!is_same_charset || r->dialect == DR_SQL_POSTGRES) {
+    if (!is_same_charset || r->x.is_pg) {
         return is_same_charset && p->fill == NULL;
     }
     bool is_wide = c->charset != NULL && dr_is_listed(c->charset, "ucs2 utf16 utf16le utf32");
@@ -102,8 +102,8 @@ static bool can_feed(const struct sql_run *r, struct sql_list items)
 {
     const struct sql_target *t = items.at[0]->target;
     bool can = t->fill_count == 0 && !t->table->has_row_security;
-    if (r->dialect != DR_SQL_POSTGRES) {
-        can = can && r->dialect == DR_SQL_MARIADB && !r->is_feed_off && !r->is_local &&
+    if (r->x.dialect != DR_SQL_POSTGRES) {
+        can = can && r->x.dialect == DR_SQL_MARIADB && !r->is_feed_off && !r->is_local &&
               !r->checks_itself && t->table->is_transactional && items.count >= LOAD_DATA_ITEMS_MIN;
     }
     for (uint32_t k = 0; can && k < t->written.count; k++) {
@@ -117,7 +117,7 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
     const struct sql_target *t = items.at[0]->target;
     DR_AUTO(str) struct dr_str sql = {0};
     uint64_t affected = 0;
-    if (r->dialect == DR_SQL_POSTGRES) {
+    if (r->x.is_pg) {
         dr_str_addf(&sql, "COPY %s (%s) FROM STDIN (ENCODING '%s')", t->table->quoted, t->names,
                     t->table->encoding);
     } else {
@@ -125,10 +125,10 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
                     t->table->quoted, t->names);
     }
     const struct dr_sqldb_input input = {.add_next = add_lines, .arg = &items};
-    r->refusal.kind = DR_REFUSAL_NONE;
+    r->x.refusal.kind = DR_REFUSAL_NONE;
     if (sql_rows_ok(r)) {
-        r->rc = dr_sqldb_feed(r->db, dr_str_text(&sql), &input, &affected, &r->err);
-        r->refusal = dr_sqldb_refusal(r->db);
+        r->x.rc = dr_sqldb_feed(r->x.db, dr_str_text(&sql), &input, &affected, &r->err);
+        r->x.refusal = dr_sqldb_refusal(r->x.db);
     }
     return affected;
 }
@@ -136,14 +136,14 @@ static uint64_t feed(struct sql_run *r, struct sql_list items)
 /* False if INSERT has to do it, which also says better what is wrong. */
 static bool try_load_data(struct sql_run *r, struct sql_list items)
 {
-    sql_rows_exec(r, "SAVEPOINT drover_feed");
+    dr_sql_command(&r->x, "SAVEPOINT drover_feed");
     if (!sql_rows_ok(r) || (feed(r, items) == items.count && sql_rows_ok(r))) {
         return true;
     }
-    if (r->rc != DR_NOMEM && dr_sqldb_in_transaction(r->db)) {
-        r->rc = DR_OK;
+    if (r->x.rc != DR_NOMEM && dr_sqldb_in_transaction(r->x.db)) {
+        r->x.rc = DR_OK;
         r->is_feed_off = true;
-        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_feed");
+        dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_feed");
     }
     return false;
 }
@@ -156,32 +156,32 @@ static void add_row(struct sql_run *r, const struct sql_item *item)
     for (uint32_t k = 0; k < t->written.count; k++) {
         uint32_t pair = t->written.at[k];
         bool is_rowid = t->pair[pair].to->is_rowid;
-        dr_str_addc(&r->text, k == 0 ? '(' : ',');
-        dr_str_add(&r->text, is_rowid ? "(SELECT " : "");
+        dr_str_addc(&r->x.text, k == 0 ? '(' : ',');
+        dr_str_add(&r->x.text, is_rowid ? "(SELECT " : "");
         sql_rows_add_cell(r, item, pair);
         if (is_rowid) { /* NULL, and so a new one, if it is taken */
-            dr_str_addf(&r->text, " WHERE NOT EXISTS (SELECT 1 FROM %s WHERE %s = ", t->from,
+            dr_str_addf(&r->x.text, " WHERE NOT EXISTS (SELECT 1 FROM %s WHERE %s = ", t->from,
                         t->pair[pair].to->quoted);
             sql_rows_add_cell(r, item, pair);
-            dr_str_add(&r->text, "))");
+            dr_str_add(&r->x.text, "))");
         }
     }
     for (uint32_t k = 0; k < t->fill_count; k++) {
-        dr_str_addc(&r->text, ',');
+        dr_str_addc(&r->x.text, ',');
         sql_rows_add_value(r, t->table, t->fill[k].column, NULL, &t->fill[k].value);
     }
-    dr_str_addc(&r->text, ')');
+    dr_str_addc(&r->x.text, ')');
 }
 
 /* SQLite keeps the statement for one row. PostgreSQL gets all rows at once, for the sake of rings.
  */
 static bool is_full(const struct sql_run *r)
 {
-    size_t bytes = r->text.len + r->param_bytes;
-    switch (r->dialect) {
+    size_t bytes = r->x.text.len + r->param_bytes;
+    switch (r->x.dialect) {
     case DR_SQL_MARIADB:
         return bytes > STATEMENT_BYTES || bytes > r->packet_bytes / 4 ||
-               r->param_count > STATEMENT_PARAMS_MAX;
+               r->x.param_count > STATEMENT_PARAMS_MAX;
     case DR_SQL_POSTGRES:
         return false;
     case DR_SQL_SQLITE:
@@ -195,12 +195,13 @@ static uint64_t insert_rows(struct sql_run *r, struct sql_list items)
     const struct sql_target *t = items.at[0]->target;
     DR_AUTO(str) struct dr_str head = {0};
     uint64_t affected = 0;
-    dr_str_addf(&head, r->sql->insert, t->table->quoted, t->names);
+    dr_str_addf(&head, r->x.syntax->insert, t->table->quoted, t->names);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
-        dr_str_add(&r->text, r->text.len == 0 ? dr_str_text(&head) : ",");
+        dr_str_add(&r->x.text, r->x.text.len == 0 ? dr_str_text(&head) : ",");
         add_row(r, items.at[i]);
         if (i + 1 == items.count || is_full(r)) {
-            affected += sql_rows_send(r, NULL, NULL);
+            dr_sql_send(&r->x, NULL, NULL);
+            affected += r->x.count;
         }
     }
     return affected;
@@ -210,10 +211,10 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
 {
     struct sql_target *t = items.at[0]->target;
     bool is_fed = can_feed(r, items);
-    if (r->dialect == DR_SQL_SQLITE && t->table->triggers != NULL) {
+    if (r->x.dialect == DR_SQL_SQLITE && t->table->triggers != NULL) {
         sql_rows_mute(r, !t->fires);
     }
-    if (is_fed && r->dialect == DR_SQL_MARIADB) {
+    if (is_fed && r->x.dialect == DR_SQL_MARIADB) {
         if (try_load_data(r, items)) {
             return;
         }
@@ -227,10 +228,10 @@ static void insert_into_one(struct sql_run *r, struct sql_list items)
  * table without a key have seen UTC, so the triggers that take their work back see it too. */
 const char *sql_rows_zone_of(const struct sql_run *r, const struct sql_target *t)
 {
-    const char *server = dr_sqldb_info(r->db)->zone;
+    const char *server = dr_sqldb_info(r->x.db)->zone;
     const bool is_filled = t->has_default || (t->has_added && t->fires) || t->needs_triggers;
     const bool reads_zone =
-        (t->fires || r->dialect == DR_SQL_MARIADB) &&
+        (t->fires || r->x.dialect == DR_SQL_MARIADB) &&
         dr_sql_table_reads_zone(t->table, DR_SQL_ON_INSERT) &&
         (t->table->key.count > 0 || !dr_sql_table_fires_users(t->table, DR_SQL_ON_DELETE));
     const bool is_own = !t->pair->is_foreign && !r->load->is_history;
@@ -244,7 +245,7 @@ static void insert_in_zone(struct sql_run *r, struct sql_list items)
     while (sql_rows_ok(r) && items.count > 0) {
         const size_t count = sql_rows_enter_zone(r, sql_rows_zone_of(r, t), items,
                                                  t->key.count > 0 ? &t->key : &t->compared);
-        t->needs_reading |= r->is_local && r->dialect == DR_SQL_MARIADB;
+        t->needs_reading |= r->is_local && r->x.dialect == DR_SQL_MARIADB;
         insert_into_one(r, (struct sql_list){items.at, count});
         sql_rows_use_zone(r, false);
         items = (struct sql_list){items.at + count, items.count - count};
@@ -278,16 +279,17 @@ static void insert_together(struct sql_run *r, struct sql_list items)
                 continue;
             }
             if (!is_open) {
-                dr_str_addf(&r->text, "%s drover_%zu AS (", r->text.len == 0 ? "WITH" : "),", n);
-                dr_str_addf(&r->text, r->sql->insert, t->table->quoted, t->names);
+                dr_str_addf(&r->x.text, "%s drover_%zu AS (", r->x.text.len == 0 ? "WITH" : "),",
+                            n);
+                dr_str_addf(&r->x.text, r->x.syntax->insert, t->table->quoted, t->names);
             }
-            dr_str_add(&r->text, is_open ? "," : "");
+            dr_str_add(&r->x.text, is_open ? "," : "");
             add_row(r, items.at[i]);
             is_open = true;
         }
     }
-    dr_str_add(&r->text, ") SELECT 1");
-    (void)sql_rows_send(r, NULL, NULL);
+    dr_str_add(&r->x.text, ") SELECT 1");
+    dr_sql_send(&r->x, NULL, NULL);
 }
 
 void sql_rows_insert(struct sql_run *r, struct sql_list items)
@@ -297,8 +299,7 @@ void sql_rows_insert(struct sql_run *r, struct sql_list items)
         while (upto < items.count && items.at[upto]->target == items.at[from]->target) {
             upto++;
         }
-        if (upto < items.count && r->dialect == DR_SQL_POSTGRES && r->has_rings &&
-            !r->checks_itself) {
+        if (upto < items.count && r->x.is_pg && r->has_rings && !r->checks_itself) {
             insert_together(r, items);
             return;
         }

@@ -62,9 +62,9 @@ static bool decide_triggers(struct sql_run *r)
         const struct dr_difference d = {
             .kind = DR_TABLE_TRIGGERS, .table = t->shown, .to = firing, .is_settled = true};
         t->fires = firing != NULL;
-        r->rc = t->fires ? dr_restore_differ(r->load->restore, &d, &r->err) : DR_OK;
+        r->x.rc = t->fires ? dr_restore_differ(r->load->restore, &d, &r->err) : DR_OK;
     }
-    return mutes && r->dialect == DR_SQL_POSTGRES;
+    return mutes && r->x.is_pg;
 }
 
 static void make_items(struct sql_run *r, struct sql_target *t)
@@ -104,7 +104,7 @@ static bool find_keyless(struct sql_target *t)
 /* PostgreSQL's own types read their output back exactly, and nothing else can touch the row. */
 static bool is_certain(const struct sql_run *r, const struct sql_target *t)
 {
-    bool is_sure = r->dialect == DR_SQL_POSTGRES && !t->table->has_row_security;
+    bool is_sure = r->x.is_pg && !t->table->has_row_security;
     for (struct sql_target *other = r->target; is_target(r, other); other++) {
         is_sure = is_sure && !other->fires;
     }
@@ -118,7 +118,7 @@ static bool is_certain(const struct sql_run *r, const struct sql_target *t)
 
 static void prepare_items(struct sql_run *r)
 {
-    r->packet_bytes = dr_sqldb_info(r->db)->packet_bytes;
+    r->packet_bytes = dr_sqldb_info(r->x.db)->packet_bytes;
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         make_items(r, t);
         if (t->obstacle == NULL) {
@@ -153,8 +153,8 @@ static void prepare_constraints(struct sql_run *r, bool mutes)
             must_lock = must_lock || t->table->unique[i].is_deferrable;
         }
         if (must_lock) {
-            dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
-            (void)sql_rows_send(r, NULL, NULL);
+            dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE ROW EXCLUSIVE MODE", t->from);
+            dr_sql_send(&r->x, NULL, NULL);
         }
         has_deferrable =
             has_deferrable || (t->obstacle == NULL &&
@@ -162,7 +162,7 @@ static void prepare_constraints(struct sql_run *r, bool mutes)
                                 (t->table->has_deferrable_trigger && !r->load->follows_parents)));
     }
     if (has_deferrable) {
-        sql_rows_exec(r, "SET CONSTRAINTS ALL IMMEDIATE");
+        dr_sql_command(&r->x, "SET CONSTRAINTS ALL IMMEDIATE");
     }
     if (mutes) {
         sql_rows_mute(r, true);
@@ -187,7 +187,7 @@ static size_t reopen(struct sql_list items)
 
 static void take_back(struct sql_run *r, struct sql_list items)
 {
-    sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_load");
+    dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_load");
     for (size_t i = 0; i < items.count; i++) {
         items.at[i]->state = items.at[i]->state == SQL_WRITTEN ? SQL_TODO : items.at[i]->state;
     }
@@ -216,7 +216,7 @@ static void write_checked(struct sql_run *r, struct sql_list items)
         (void)sql_rows_sweep(r, items); /* nothing can be wrong with a row that the server takes */
         return;
     }
-    sql_rows_exec(r, "SAVEPOINT drover_load");
+    dr_sql_command(&r->x, "SAVEPOINT drover_load");
     for (unsigned retries = 0; sql_rows_ok(r);) {
         size_t written = sql_rows_sweep(r, items);
         if (sql_rows_inherit(r, items)) {
@@ -229,8 +229,8 @@ static void write_checked(struct sql_run *r, struct sql_list items)
             break;
         }
     }
-    if (r->dialect != DR_SQL_MARIADB) {
-        sql_rows_exec(r, "RELEASE SAVEPOINT drover_load");
+    if (r->x.dialect != DR_SQL_MARIADB) {
+        dr_sql_command(&r->x, "RELEASE SAVEPOINT drover_load");
     }
 }
 
@@ -256,7 +256,7 @@ static void write_all(struct sql_run *r, bool mutes)
     if (items.count > 0) {
         struct sql_watch *relatives = sql_rows_watch_relatives(r);
         r->checks_itself =
-            mutes || (r->dialect == DR_SQL_MARIADB && (r->has_rings || r->load->expects_parents));
+            mutes || (r->x.dialect == DR_SQL_MARIADB && (r->has_rings || r->load->expects_parents));
         prepare_constraints(r, mutes);
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
@@ -295,7 +295,7 @@ static void remove_all(struct sql_run *r)
 /* An UPDATE may fire a trigger that changes a row which was mended before it. */
 static void mend_all(struct sql_run *r)
 {
-    sql_rows_mute(r, r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    sql_rows_mute(r, r->x.is_pg && sql_rows_can_mute(r));
     for (int pass = 0; pass < 2; pass++) {
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->fires = true;
@@ -332,12 +332,12 @@ static bool needs_muted_try(struct sql_run *r, const struct sql_target *t)
         needs |= deserves_muted_try(r, &t->item[i]);
     }
     if (needs && sql_rows_ok(r)) {
-        r->rc =
+        r->x.rc =
             dr_restore_warn(r->load->restore, t->shown, NULL,
-                            sql_rows_format(r,
-                                            "%s: rows that were refused are tried again without "
-                                            "triggers, so counters and copies may lack them",
-                                            t->shown),
+                            dr_sql_format(&r->x,
+                                          "%s: rows that were refused are tried again without "
+                                          "triggers, so counters and copies may lack them",
+                                          t->shown),
                             &r->err);
     }
     return needs;

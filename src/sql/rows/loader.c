@@ -42,8 +42,8 @@ static struct sql_known *describe(struct sql_run *r, const char *schema, const c
 {
     struct dr_sql_table *t = NULL;
     if (sql_rows_ok(r)) {
-        r->rc = dr_sql_table_describe(r->db, schema, name, &t, &r->err);
-        r->rc = r->rc == DR_NOT_FOUND ? DR_OK : r->rc;
+        r->x.rc = dr_sql_table_describe(r->x.db, schema, name, &t, &r->err);
+        r->x.rc = r->x.rc == DR_NOT_FOUND ? DR_OK : r->x.rc;
     }
     struct sql_known *k = t == NULL ? NULL : dr_arena_alloc(t->arena, sizeof *k);
     if (t == NULL || !sql_rows_have(r, k != NULL)) {
@@ -72,16 +72,16 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
     dr_sql_quote_name(&text, schema);
     dr_str_addc(&text, '.');
     dr_sql_quote_name(&text, name);
-    const char *quoted = sql_rows_take(r, &text);
+    const char *quoted = dr_sql_keep(&r->x, &text);
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
     const bool is_locked = r->load != NULL && r->load->is_rehearsal; /* by its own DELETE */
-    if (must_lock && !is_locked && r->sql->lock != NULL) {
-        dr_str_addf(&r->text, r->sql->lock, quoted);
+    if (must_lock && !is_locked && r->x.syntax->table_lock != NULL) {
+        dr_str_addf(&r->x.text, r->x.syntax->table_lock, quoted);
         (void)sql_rows_attempt(r, NULL, NULL);
     }
     uint64_t stamp = 0;
     if (sql_rows_ok(r)) {
-        r->rc = dr_sql_table_stamp(r->db, schema, name, &stamp, &r->err);
+        r->x.rc = dr_sql_table_stamp(r->x.db, schema, name, &stamp, &r->err);
     }
     if (k != NULL && (stamp == 0 || stamp != k->stamp)) {
         forget(r->loader, link);
@@ -99,26 +99,26 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
  * neither has no delete of its own to wait for. */
 void sql_rows_await_writers(struct sql_run *r, const struct sql_target *t)
 {
-    r->scan_end = r->sql->share_lock;
-    if (r->dialect != DR_SQL_POSTGRES) {
+    r->scan_end = r->x.syntax->share_lock;
+    if (r->x.dialect != DR_SQL_POSTGRES) {
         return;
     }
-    dr_str_addf(&r->text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
+    dr_str_addf(&r->x.text, "SELECT 1 FROM %s LIMIT 0%s", t->from, r->scan_end);
     if (sql_rows_attempt(r, NULL, NULL) == DR_DENIED) {
         r->scan_end = NULL;
-        sql_rows_exec(r, "SET LOCAL lock_timeout = '200ms'");
-        dr_str_addf(&r->text, "LOCK TABLE %s IN SHARE MODE", t->from);
+        dr_sql_command(&r->x, "SET LOCAL lock_timeout = '200ms'");
+        dr_str_addf(&r->x.text, "LOCK TABLE %s IN SHARE MODE", t->from);
         (void)sql_rows_attempt(r, NULL, NULL);
     }
 }
 
 bool sql_rows_can_mute(struct sql_run *r)
 {
-    if (r->dialect != DR_SQL_POSTGRES) {
-        return r->dialect == DR_SQL_SQLITE;
+    if (r->x.dialect != DR_SQL_POSTGRES) {
+        return r->x.dialect == DR_SQL_SQLITE;
     }
-    dr_str_add(&r->text, "SELECT set_config('session_replication_role', "
-                         "current_setting('session_replication_role'), true)");
+    dr_str_add(&r->x.text, "SELECT set_config('session_replication_role', "
+                           "current_setting('session_replication_role'), true)");
     return sql_rows_attempt(r, NULL, NULL) == DR_OK;
 }
 
@@ -128,11 +128,11 @@ void sql_rows_mute(struct sql_run *r, bool is_muted)
         return;
     }
     r->is_muted = is_muted;
-    if (r->dialect == DR_SQL_SQLITE) {
-        dr_sqldb_set_triggers(r->db, !is_muted);
+    if (r->x.dialect == DR_SQL_SQLITE) {
+        dr_sqldb_set_triggers(r->x.db, !is_muted);
     } else {
-        sql_rows_exec(r, is_muted ? "SET LOCAL session_replication_role = replica"
-                                  : "SET LOCAL session_replication_role = DEFAULT");
+        dr_sql_command(&r->x, is_muted ? "SET LOCAL session_replication_role = replica"
+                                       : "SET LOCAL session_replication_role = DEFAULT");
     }
 }
 

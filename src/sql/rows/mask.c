@@ -11,7 +11,7 @@ static void differ(struct masking *m, struct dr_difference d)
 {
     d.table = m->target.shown;
     if (sql_rows_ok(&m->run) && m->is_undo) {
-        m->run.rc = dr_restore_differ(m->batch->range->restore, &d, &m->run.err);
+        m->run.x.rc = dr_restore_differ(m->batch->range->restore, &d, &m->run.err);
     }
 }
 
@@ -28,8 +28,8 @@ static bool fit_column(struct masking *m, uint32_t pair, bool is_key)
         d.is_settled = !is_key && (dr_fit_drops(&place, name) || !m->is_undo);
         differ(m, d);
         if (!d.is_settled) {
-            m->target.obstacle = sql_rows_format(
-                &m->run,
+            m->target.obstacle = dr_sql_format(
+                &m->run.x,
                 "column %s no longer exists; name its successor with --rename-column %s=NEW%s%s",
                 name, name, is_key ? "" : ", or leave it out with --drop-column ",
                 is_key ? "" : name);
@@ -64,7 +64,7 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
             pair++;
         }
         if (pair == t->pair_count) {
-            t->obstacle = sql_rows_format(&m->run, "it has no column %s", masks->mask[i].name);
+            t->obstacle = dr_sql_format(&m->run.x, "it has no column %s", masks->mask[i].name);
         } else if (fit_column(m, pair, false)) {
             m->column[m->count++] = (struct masked_column){&masks->mask[i], pair};
         }
@@ -105,7 +105,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     sql_rows_begin_call(b->loader);
     r->target = &m->target;
     if (sql_rows_ok(r)) {
-        r->rc = dr_masks_read(b->range->mask, r->arena, &masks, &r->err);
+        r->x.rc = dr_masks_read(b->range->mask, r->x.arena, &masks, &r->err);
         sql_rows_fit(r, &m->target, has_rows && is_undo);
     }
     if (sql_rows_ok(r) && m->target.table != NULL) {
@@ -227,7 +227,7 @@ static struct dr_value make_mask(struct masking *m, const struct sql_item *item,
         m->token.len = 0;
         dr_mask_add_token(c->mask, m->batch->range->mask_keys, &from,
                           sql_mask_digits(m->target.pair[c->pair].to, c->mask), &m->token);
-        text = dr_arena_strdup(m->run.arena, dr_str_text(&m->token));
+        text = dr_arena_strdup(m->run.x.arena, dr_str_text(&m->token));
     }
     return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
 }
@@ -269,15 +269,15 @@ static void refuse(struct masking *m, const struct sql_item *item)
     /* A row without a key would be shown by the values that are to be masked. */
     const char *key = m->part.shape->key.count == 0
                           ? "without a key"
-                          : dr_sql_row_key(m->part.shape, item->value, r->arena);
+                          : dr_sql_row_key(m->part.shape, item->value, r->x.arena);
     for (uint32_t i = 0; i < m->count; i++) {
         dr_str_addf(&masks, "%s%s", i == 0 ? "" : ", ", m->column[i].mask->name);
     }
-    r->rc = dr_fail(&r->err, DR_REFUSED, "%s: %s of the row %s cannot be masked: %s; %s",
-                    m->target.shown, sql_rows_take(r, &masks), dr_discreet(key), item->reason,
-                    item->cause == DR_REJECT_UNIQUE_TAKEN
-                        ? "only the mask random is always unique"
-                        : "choose masks that the table accepts, such as random with a suffix");
+    r->x.rc = dr_fail(&r->err, DR_REFUSED, "%s: %s of the row %s cannot be masked: %s; %s",
+                      m->target.shown, dr_sql_keep(&r->x, &masks), dr_discreet(key), item->reason,
+                      item->cause == DR_REJECT_UNIQUE_TAKEN
+                          ? "only the mask random is always unique"
+                          : "choose masks that the table accepts, such as random with a suffix");
 }
 
 /* Within one transaction, SQLite's rowid is as good as a key. */
@@ -305,12 +305,12 @@ enum dr_code dr_sql_mask_apply(struct dr_sql_batch *b, bool is_locked, struct dr
     }
     const struct sql_list items = begin(&m, b, false);
     if (sql_rows_ok(&m.run) && m.target.obstacle != NULL) {
-        m.run.rc = dr_fail(&m.run.err, DR_REFUSED, "%s cannot be masked: %s", m.target.shown,
-                           m.target.obstacle);
+        m.run.x.rc = dr_fail(&m.run.err, DR_REFUSED, "%s cannot be masked: %s", m.target.shown,
+                             m.target.obstacle);
     } else if (sql_rows_ok(&m.run) && m.target.fires && !b->range->allows_triggers) {
-        m.run.rc = dr_fail(&m.run.err, DR_REFUSED,
-                           "%s has got an UPDATE trigger since the plan was made; plan again",
-                           m.target.shown);
+        m.run.x.rc = dr_fail(&m.run.err, DR_REFUSED,
+                             "%s has got an UPDATE trigger since the plan was made; plan again",
+                             m.target.shown);
     }
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
         for (uint32_t i = 0; i < m.count; i++) {
@@ -450,11 +450,11 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
         struct masked_row *row = &m.row[i];
         if (row->overwritten != NULL && row->item.state != SQL_REJECTED) {
             sql_rows_reject(&row->item, DR_REJECT_MASK_CHANGED,
-                            sql_rows_format(&m.run, "column %s no longer holds its mask%s",
-                                            row->overwritten,
-                                            row->item.state == SQL_WRITTEN
-                                                ? "; the values that were still masked are back"
-                                                : ""));
+                            dr_sql_format(&m.run.x, "column %s no longer holds its mask%s",
+                                          row->overwritten,
+                                          row->item.state == SQL_WRITTEN
+                                              ? "; the values that were still masked are back"
+                                              : ""));
         }
     }
     return finish(&m, err);

@@ -46,23 +46,23 @@ static void add_match(struct masking *m, struct sql_item *item)
     struct sql_run *r = &m->run;
     const struct sql_target *t = &m->target;
     const struct sql_list one = {&item, 1};
-    dr_str_add(&r->text, " WHERE ");
-    for (uint32_t i = 0; r->dialect == DR_SQL_MARIADB && i < t->pair_count; i++) {
+    dr_str_add(&r->x.text, " WHERE ");
+    for (uint32_t i = 0; r->x.dialect == DR_SQL_MARIADB && i < t->pair_count; i++) {
         const struct sql_pair *p = &t->pair[i];
         if (p->is_compared && !p->is_retyped && item->value[i].type == DR_V_INT) {
-            dr_str_addf(&r->text, "%s = ", p->to->quoted);
+            dr_str_addf(&r->x.text, "%s = ", p->to->quoted);
             sql_rows_add_cell(r, item, i);
-            dr_str_add(&r->text, " AND ");
+            dr_str_add(&r->x.text, " AND ");
         }
     }
-    if (r->dialect == DR_SQL_POSTGRES) {
-        dr_str_add(&r->text, "ctid");
+    if (r->x.is_pg) {
+        dr_str_add(&r->x.text, "ctid");
         sql_rows_add_locators(r, one, true);
-        dr_str_add(&r->text, " AND ");
+        dr_str_add(&r->x.text, " AND ");
     }
-    dr_str_add(&r->text, r->locator);
+    dr_str_add(&r->x.text, r->locator);
     sql_rows_add_locators(r, one, false);
-    dr_str_add(&r->text, r->dialect == DR_SQL_MARIADB ? " LIMIT 1" : "");
+    dr_str_add(&r->x.text, r->x.dialect == DR_SQL_MARIADB ? " LIMIT 1" : "");
 }
 
 static void update_one(struct masking *m, struct sql_item *item)
@@ -71,10 +71,11 @@ static void update_one(struct masking *m, struct sql_item *item)
     sql_rows_try(r);
     sql_mask_add_update(m, (struct sql_list){&item, 1});
     add_match(m, item);
-    const uint64_t affected = sql_rows_send(r, NULL, NULL);
-    const struct dr_sqldb_refusal refusal = r->refusal;
+    dr_sql_send(&r->x, NULL, NULL);
+    const uint64_t affected = r->x.count;
+    const struct dr_sqldb_refusal refusal = r->x.refusal;
     if (!sql_rows_end_try(r, true)) {
-        r->refusal = refusal;
+        r->x.refusal = refusal;
         sql_rows_reject_refused(r, item);
     } else if (affected == 1) {
         item->state = SQL_WRITTEN;
@@ -104,10 +105,10 @@ void sql_mask_write_keyless(struct masking *m, struct sql_list items)
     find_rows(m, items, true);
     for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
         if (items.at[n]->state == SQL_WRITTEN && items.at[n]->found == 0) {
-            r->rc = dr_fail(&r->err, DR_REFUSED,
-                            "%s has no key, and the server changes what is written to it, so its "
-                            "rows could not be found again; add a key, or mask with null",
-                            t->shown);
+            r->x.rc = dr_fail(&r->err, DR_REFUSED,
+                              "%s has no key, and the server changes what is written to it, so its "
+                              "rows could not be found again; add a key, or mask with null",
+                              t->shown);
         }
     }
 }

@@ -47,7 +47,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     struct masking *m = x->masking;
     struct sql_item *item = find_key(x, v, NULL);
     if (item == NULL) {
-        return m->run.rc;
+        return m->run.x.rc;
     }
     struct masked_row *row = sql_mask_row(item);
     item->found++;
@@ -56,7 +56,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         c->now = v[0];
         c->has_no_value = v[1].i == 0;
         if (dr_value_has_bytes(v) && v->len > 0) {
-            c->now.data = dr_arena_memdup(m->run.arena, v->data, v->len);
+            c->now.data = dr_arena_memdup(m->run.x.arena, v->data, v->len);
         }
     }
     if (x->is_for_undo && m->target.fires) {
@@ -73,13 +73,13 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
             row->now[i].data = dr_value_has_bytes(now) ? sql_rows_text(&m->run, now) : now->data;
         }
     }
-    return m->run.rc;
+    return m->run.x.rc;
 }
 
 static void add_select(struct masking *m, bool is_for_undo)
 {
     const struct sql_target *t = &m->target;
-    struct dr_str *sql = &m->run.text;
+    struct dr_str *sql = &m->run.x.text;
     for (uint32_t k = 0; k < t->key.count; k++) {
         dr_str_addf(sql, "%s%s", k == 0 ? "SELECT " : ", ", t->pair[t->key.at[k]].read);
     }
@@ -114,8 +114,8 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
         const struct sql_list some = sql_rows_first_keys(items);
         add_select(m, is_for_undo);
         sql_rows_add_keys(r, some);
-        dr_str_add(&r->text, is_for_undo && r->dialect != DR_SQL_SQLITE ? " FOR UPDATE" : "");
-        (void)sql_rows_send(r, take_row, &x);
+        dr_str_add(&r->x.text, is_for_undo && r->x.dialect != DR_SQL_SQLITE ? " FOR UPDATE" : "");
+        dr_sql_send(&r->x, take_row, &x);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
     sql_rows_index_fini(&x.index);
@@ -140,19 +140,19 @@ static void add_assignment(struct masking *m, struct sql_list items, uint32_t co
            sql_rows_is_equal(r, &exact, first, wanted(items.at[equal], column))) {
         equal++;
     }
-    dr_str_addf(&r->text, "%s%s = ", column == 0 ? " SET " : ", ", p->to->quoted);
+    dr_str_addf(&r->x.text, "%s%s = ", column == 0 ? " SET " : ", ", p->to->quoted);
     if (equal == items.count) {
         sql_rows_add_in_zone(r, &m->target, p, first);
         return;
     }
-    dr_str_add(&r->text, "CASE");
+    dr_str_add(&r->x.text, "CASE");
     for (size_t i = 0; i < items.count; i++) {
-        dr_str_add(&r->text, " WHEN ");
+        dr_str_add(&r->x.text, " WHEN ");
         sql_rows_add_key_match(r, items.at[i]);
-        dr_str_add(&r->text, " THEN ");
+        dr_str_add(&r->x.text, " THEN ");
         sql_rows_add_in_zone(r, &m->target, p, wanted(items.at[i], column));
     }
-    dr_str_addf(&r->text, r->dialect == DR_SQL_POSTGRES ? " END::%s" : " END", p->to->cast_type);
+    dr_str_addf(&r->x.text, r->x.is_pg ? " END::%s" : " END", p->to->cast_type);
 }
 
 /* A column with ON UPDATE CURRENT_TIMESTAMP keeps its value if it is assigned to. */
@@ -166,7 +166,7 @@ static void add_stamps(struct masking *m)
             is_kept = t->pair[m->column[i].pair].to != c;
         }
         if (is_kept) {
-            dr_str_addf(&m->run.text, ", %s = %s", c->quoted, c->quoted);
+            dr_str_addf(&m->run.x.text, ", %s = %s", c->quoted, c->quoted);
         }
     }
 }
@@ -174,7 +174,7 @@ static void add_stamps(struct masking *m)
 void sql_mask_add_update(struct masking *m, struct sql_list items)
 {
     /* SQLite's ON CONFLICT REPLACE would delete another row. */
-    dr_str_addf(&m->run.text, "UPDATE %s%s", m->run.dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
+    dr_str_addf(&m->run.x.text, "UPDATE %s%s", m->run.x.dialect == DR_SQL_SQLITE ? "OR ABORT " : "",
                 m->target.from);
     for (uint32_t i = 0; i < m->count; i++) {
         add_assignment(m, items, i);
@@ -185,7 +185,7 @@ void sql_mask_add_update(struct masking *m, struct sql_list items)
 /* The first items that fit into one statement. */
 static struct sql_list first_items(struct masking *m, struct sql_list items)
 {
-    const size_t most = m->run.dialect == DR_SQL_SQLITE ? 1 : sql_rows_first_keys(items).count;
+    const size_t most = m->run.x.dialect == DR_SQL_SQLITE ? 1 : sql_rows_first_keys(items).count;
     size_t count = 0;
     bool is_constant = true;
     for (size_t bytes = 0; count < most && bytes < UPDATE_BYTES_MAX; count++) {
@@ -207,7 +207,7 @@ static struct dr_sql_columns pairs_in_update(struct masking *m)
 {
     const struct dr_sql_columns *key = &m->target.key;
     struct dr_sql_columns all = {
-        .at = dr_arena_alloc(m->run.arena, (key->count + m->count) * sizeof *all.at)};
+        .at = dr_arena_alloc(m->run.x.arena, (key->count + m->count) * sizeof *all.at)};
     for (; all.count < key->count + (m->is_undo ? m->count : 0); all.count++) {
         all.at[all.count] =
             all.count < key->count ? key->at[all.count] : m->column[all.count - key->count].pair;
@@ -219,16 +219,17 @@ static struct dr_sql_columns pairs_in_update(struct masking *m)
 static uint64_t update(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
-    const char *zone = dr_sql_table_zone(r->db, m->target.table, DR_SQL_ON_UPDATE);
+    const char *zone = dr_sql_table_zone(r->x.db, m->target.table, DR_SQL_ON_UPDATE);
     const struct dr_sql_columns pairs = zone != NULL ? pairs_in_update(m) : m->target.key;
     uint64_t affected = 0;
     while (sql_rows_ok(r) && items.count > 0) {
         struct sql_list some = first_items(m, items);
         some.count = sql_rows_enter_zone(r, zone, some, &pairs);
         sql_mask_add_update(m, some);
-        dr_str_add(&r->text, " WHERE ");
+        dr_str_add(&r->x.text, " WHERE ");
         sql_rows_add_keys(r, some);
-        affected += sql_rows_send(r, NULL, NULL);
+        dr_sql_send(&r->x, NULL, NULL);
+        affected += r->x.count;
         sql_rows_use_zone(r, false);
         items = (struct sql_list){items.at + some.count, items.count - some.count};
     }
@@ -239,7 +240,7 @@ static uint64_t update(struct masking *m, struct sql_list items)
 static bool is_certain(const struct masking *m)
 {
     const struct sql_target *t = &m->target;
-    bool is_sure = m->run.dialect == DR_SQL_POSTGRES && !t->fires && !t->table->has_row_security;
+    bool is_sure = m->run.x.is_pg && !t->fires && !t->table->has_row_security;
     for (uint32_t i = 0; is_sure && i < m->count; i++) {
         const struct sql_pair *p = &t->pair[m->column[i].pair];
         is_sure = !p->is_loose && !p->to->is_domain && p->to->logical != DR_LOGICAL_OTHER;
@@ -275,9 +276,9 @@ static bool write_some(struct masking *m, struct sql_list items)
         sql_mask_read(m, items, false);
         altered = sql_rows_ok(r) ? find_altered(m, items) : NULL;
     }
-    const struct dr_sqldb_refusal refusal = r->refusal;
+    const struct dr_sqldb_refusal refusal = r->x.refusal;
     const bool is_written = sql_rows_end_try(r, altered == NULL) && altered == NULL;
-    r->refusal = refusal;
+    r->x.refusal = refusal;
     for (size_t i = 0; is_written && i < items.count; i++) {
         items.at[i]->state = SQL_WRITTEN;
     }
@@ -290,8 +291,8 @@ static bool write_some(struct masking *m, struct sql_list items)
         sql_rows_reject_altered(r, items.at[0], altered);
     } else {
         sql_rows_reject(items.at[0], DR_REJECT_ALTERED,
-                        sql_rows_format(r, "a trigger or the type of column %s changes the mask",
-                                        altered->to->name));
+                        dr_sql_format(&r->x, "a trigger or the type of column %s changes the mask",
+                                      altered->to->name));
     }
     return false;
 }
@@ -299,7 +300,7 @@ static bool write_some(struct masking *m, struct sql_list items)
 void sql_mask_write(struct masking *m, struct sql_list items)
 {
     if (m->target.table->has_deferrable) {
-        sql_rows_exec(&m->run, "SET CONSTRAINTS ALL IMMEDIATE");
+        dr_sql_command(&m->run.x, "SET CONSTRAINTS ALL IMMEDIATE");
     }
     if (m->target.key.count == 0) {
         sql_mask_write_keyless(m, items);

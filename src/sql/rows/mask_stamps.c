@@ -46,9 +46,9 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     if (doubtful != NULL && !is_edited) {
         sql_rows_reject(
             &row->item, DR_REJECT_TRIGGERED,
-            sql_rows_format(&m->run,
-                            "it is unmasked, but %s is not as it was; a trigger sets that column",
-                            doubtful));
+            dr_sql_format(&m->run.x,
+                          "it is unmasked, but %s is not as it was; a trigger sets that column",
+                          doubtful));
     }
     struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
     for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {
@@ -68,7 +68,7 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
 static void mend(struct sql_run *r, struct sql_target *t)
 {
     const size_t count = t->item_count;
-    sql_rows_mute(r, r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    sql_rows_mute(r, r->x.is_pg && sql_rows_can_mute(r));
     t->item_count = 1;
     sql_rows_mend(r, t, true);
     t->item_count = count;

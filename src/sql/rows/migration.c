@@ -19,9 +19,9 @@ enum { UNKNOWN = -1, NO_ROWS = -2 }; /* instead of a percentage */
 static void warn(struct sql_run *r, const struct sql_target *t, const char *column,
                  const char *text)
 {
-    text = sql_rows_format(r, "%s: column %s %s", t->shown, column, text);
+    text = dr_sql_format(&r->x, "%s: column %s %s", t->shown, column, text);
     if (sql_rows_ok(r)) {
-        r->rc = dr_restore_warn(r->load->restore, t->shown, column, text, &r->err);
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, column, text, &r->err);
     }
 }
 
@@ -39,12 +39,12 @@ static void add_oldest(struct sql_run *r, const struct sql_target *t, const char
                        int rows)
 {
     const struct dr_sql_table *table = t->table;
-    dr_str_addf(&r->text, "(SELECT %s AS v FROM %s", expression, t->from);
+    dr_str_addf(&r->x.text, "(SELECT %s AS v FROM %s", expression, t->from);
     for (uint32_t k = 0; k < table->key.count; k++) {
-        dr_str_addf(&r->text, "%s%s.%s", k == 0 ? " ORDER BY " : ", ", table->quoted,
+        dr_str_addf(&r->x.text, "%s%s.%s", k == 0 ? " ORDER BY " : ", ", table->quoted,
                     table->column[table->key.at[k]].quoted);
     }
-    dr_str_addf(&r->text, " LIMIT %d) oldest", rows);
+    dr_str_addf(&r->x.text, " LIMIT %d) oldest", rows);
 }
 
 /* The percentage of the oldest rows that meet the condition, rounded down, or UNKNOWN or NO_ROWS.
@@ -56,9 +56,9 @@ static int64_t measure_oldest(struct sql_run *r, const struct sql_target *t, con
     if (condition == NULL) {
         return percent;
     }
-    const char *is_met = sql_rows_format(r, "CASE WHEN %s THEN 100 ELSE 0 END", condition);
-    const bool is_mariadb = r->dialect == DR_SQL_MARIADB;
-    dr_str_addf(&r->text, "SELECT CAST(COALESCE(sum(v) %s count(*), %d) AS %s) FROM ",
+    const char *is_met = dr_sql_format(&r->x, "CASE WHEN %s THEN 100 ELSE 0 END", condition);
+    const bool is_mariadb = r->x.dialect == DR_SQL_MARIADB;
+    dr_str_addf(&r->x.text, "SELECT CAST(COALESCE(sum(v) %s count(*), %d) AS %s) FROM ",
                 is_mariadb ? "DIV" : "/", NO_ROWS, is_mariadb ? "CHAR" : "text");
     add_oldest(r, t, is_met, rows);
     const char *answer = sql_rows_ask(r, "", SQL_TEXTS(NULL));
@@ -87,17 +87,17 @@ static const char *match_value(struct sql_run *r, const struct sql_target *t,
         struct dr_str literal = {0};
         const struct dr_value v = {.type = DR_V_TEXT, .data = first, .len = strlen(first)};
         sql_rows_add_literal(t->table, c, NULL, &v, &literal);
-        value = sql_rows_take(r, &literal);
+        value = dr_sql_keep(&r->x, &literal);
     } else if (value == NULL || dr_starts_with(value, "NULL")) {
-        return sql_rows_format(r, "%s IS NULL", c->quoted);
+        return dr_sql_format(&r->x, "%s IS NULL", c->quoted);
     } else if (sql_rows_has_computed_default(c) || strcmp(value, "DEFAULT") == 0) {
         return NULL;
     }
-    return r->dialect == DR_SQL_POSTGRES /* not every type has an operator for equality */
-               ? sql_rows_format(r, "%s::text = (%s)::%s::text", c->quoted, value, c->type)
-               : r->dialect == DR_SQL_MARIADB
-                     ? sql_rows_format(r, "%s = DEFAULT(%s)", c->quoted, c->quoted)
-                     : sql_rows_format(r, "%s = %s", c->quoted, value);
+    return r->x.is_pg /* not every type has an operator for equality */
+               ? dr_sql_format(&r->x, "%s::text = (%s)::%s::text", c->quoted, value, c->type)
+               : r->x.dialect == DR_SQL_MARIADB
+                     ? dr_sql_format(&r->x, "%s = DEFAULT(%s)", c->quoted, c->quoted)
+                     : dr_sql_format(&r->x, "%s = %s", c->quoted, value);
 }
 
 /* ---- new columns ---- */
@@ -106,7 +106,7 @@ static const char *find_first_value(struct sql_run *r, const struct sql_target *
                                     const struct dr_sql_column *c)
 {
     const char *found =
-        r->dialect != DR_SQL_POSTGRES
+        r->x.dialect != DR_SQL_POSTGRES
             ? NULL
             : sql_rows_ask(r, postgres_first_value_sql, SQL_TEXTS(t->table->quoted, c->name));
     return found == NULL ? NULL : found + 1;
@@ -123,16 +123,16 @@ static bool was_left_null(struct sql_run *r, const struct sql_target *t,
         return false;
     }
     const char *change =
-        r->dialect != DR_SQL_POSTGRES
+        r->x.dialect != DR_SQL_POSTGRES
             ? "unknown"
             : sql_rows_ask(r, postgres_no_first_value_sql, SQL_TEXTS(table->quoted, c->name));
     if (change == NULL) {
         return false;
     }
-    const char *is_null = sql_rows_format(r, "%s IS NULL", c->quoted);
+    const char *is_null = dr_sql_format(&r->x, "%s IS NULL", c->quoted);
     if (strcmp(change, "unknown") != 0 && sql_rows_is_same_table(t)) {
         const char *is_old =
-            sql_rows_format(r, "%s AND age(xmin) > age('%s'::xid)", is_null, change);
+            dr_sql_format(&r->x, "%s AND age(xmin) > age('%s'::xid)", is_null, change);
         const int64_t old = measure_oldest(r, t, is_old, SAMPLE_ROWS);
         if (old > 0 || old == NO_ROWS) {
             return true;
@@ -158,8 +158,9 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
         return first;
     }
     if (first != NULL) { /* it may have been a placeholder */
-        doubt = sql_rows_format(
-            r, "was added with '%s', which the oldest rows do not have, so it gets today's default",
+        doubt = dr_sql_format(
+            &r->x,
+            "was added with '%s', which the oldest rows do not have, so it gets today's default",
             first);
     } else if (sql_rows_is_open(t, c)) {
         *is_null_out = was_left_null(r, t, c, &doubt);
@@ -175,10 +176,10 @@ const char *sql_rows_study_added(struct sql_run *r, const struct sql_target *t,
     }
     if (doubt != NULL) {
         warn(r, t, c->name,
-             sql_rows_format(r,
-                             "%s; if that is wrong, give --fill-column %s=VALUE or repeat the "
-                             "migration afterwards",
-                             doubt, c->name));
+             dr_sql_format(&r->x,
+                           "%s; if that is wrong, give --fill-column %s=VALUE or repeat the "
+                           "migration afterwards",
+                           doubt, c->name));
     }
     return NULL;
 }
@@ -202,27 +203,27 @@ const char *sql_rows_trace_table(struct sql_run *r, const struct sql_target *t)
     if (old == NULL) {
         return NULL;
     }
-    const char *text = sql_rows_format(
-        r,
+    const char *text = dr_sql_format(
+        &r->x,
         "table %s is called %s now, and a new table has its name; choose one with --rename-table "
         "%s=%s or --rename-table %s=%s",
         t->shown, old, shape->table, old, shape->table, shape->table);
-    dr_str_addf(&r->text,
+    dr_str_addf(&r->x.text,
                 "SELECT CASE WHEN count(*) > 0 AND NOT bool_or(EXISTS (SELECT FROM %s n WHERE true",
                 t->from);
     for (uint32_t k = 0; k < t->table->key.count; k++) {
         const char *name = t->table->column[t->table->key.at[k]].quoted;
-        dr_str_addf(&r->text, " AND n.%s = o.%s", name, name);
+        dr_str_addf(&r->x.text, " AND n.%s = o.%s", name, name);
     }
-    dr_str_addf(&r->text, ")) THEN 'other' END FROM (SELECT * FROM %s LIMIT %d) o", old,
+    dr_str_addf(&r->x.text, ")) THEN 'other' END FROM (SELECT * FROM %s LIMIT %d) o", old,
                 SAMPLE_ROWS);
     if (sql_rows_ask(r, "", SQL_TEXTS(NULL)) != NULL) {
         return text;
     }
     if (sql_rows_ok(r)) {
-        r->rc = dr_restore_warn(
+        r->x.rc = dr_restore_warn(
             r->load->restore, t->shown, NULL,
-            sql_rows_format(r, "%s. By default the new one gets the rows", text), &r->err);
+            dr_sql_format(&r->x, "%s. By default the new one gets the rows", text), &r->err);
     }
     return NULL;
 }
@@ -258,7 +259,7 @@ bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct
     const char *is_unset = p->from->type == NULL || strcmp(p->from->type, namesake->type) != 0
                                ? NULL
                                : match_value(r, t, namesake, find_first_value(r, t, namesake));
-    return is_unset == NULL || !is_unseen(r, t, sql_rows_format(r, "(%s) IS NOT TRUE", is_unset));
+    return is_unset == NULL || !is_unseen(r, t, dr_sql_format(&r->x, "(%s) IS NOT TRUE", is_unset));
 }
 
 struct labelling {
@@ -276,19 +277,19 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t cou
     const char *renamed = sql_rows_text(r, &v[1]);
     struct sql_label *label = sql_rows_alloc(r, 1, sizeof *label);
     if (label == NULL) {
-        return r->rc;
+        return r->x.rc;
     }
     *label = (struct sql_label){l->pair->reused, sql_rows_text(r, &v[0])};
     l->pair->reused = label;
-    const char *option = sql_rows_format(r, "%s:%s", column, label->name);
+    const char *option = dr_sql_format(&r->x, "%s:%s", column, label->name);
     if (dr_fit_column_name(&l->target->place, option) == NULL) {
         warn(r, l->target, column,
-             sql_rows_format(r,
-                             "has a new label %s, and the archived one is called %s now; its rows "
-                             "need --rename-column %s=%s",
-                             label->name, renamed, option, renamed));
+             dr_sql_format(&r->x,
+                           "has a new label %s, and the archived one is called %s now; its rows "
+                           "need --rename-column %s=%s",
+                           label->name, renamed, option, renamed));
     }
-    return r->rc;
+    return r->x.rc;
 }
 
 /* ---- conversions ---- */
@@ -296,17 +297,16 @@ static enum dr_code take_label(void *arg, const struct dr_value *v, uint32_t cou
 /* After a plain ALTER TABLE to a text, the rows that stayed can still be read as the old type. */
 static bool was_computed(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p)
 {
-    const char *old = r->dialect == DR_SQL_POSTGRES && !t->known->is_sampled &&
-                              p->from->logical != DR_LOGICAL_TEXT &&
+    const char *old = r->x.is_pg && !t->known->is_sampled && p->from->logical != DR_LOGICAL_TEXT &&
                               (p->to->logical == DR_LOGICAL_TEXT || p->to->labels != NULL)
                           ? sql_rows_ask(r, postgres_old_type_sql, SQL_TEXTS(p->from->type))
                           : NULL;
     if (old == NULL) {
         return false;
     }
-    dr_str_addf(&r->text, "SELECT v::text::%s FROM ", old);
+    dr_str_addf(&r->x.text, "SELECT v::text::%s FROM ", old);
     add_oldest(r, t, p->to->quoted, SAMPLE_ROWS);
-    dr_str_add(&r->text, " WHERE v IS NOT NULL LIMIT 1");
+    dr_str_add(&r->x.text, " WHERE v IS NOT NULL LIMIT 1");
     return sql_rows_attempt(r, NULL, NULL) != DR_OK;
 }
 
@@ -325,11 +325,11 @@ static const char *advise_zone(struct sql_run *r)
         [DR_SQL_MARIADB] = {"SELECT IF(@@global.time_zone = 'SYSTEM', CONCAT('SYSTEM (', "
                             "@@system_time_zone, ')'), @@global.time_zone)",
                             "set the server's global time_zone to that"}};
-    const char *zone = sql_rows_ask(r, zones[r->dialect].query, SQL_TEXTS(NULL));
-    return sql_rows_format(r,
-                           "is converted in the time zone %s; if the migration ran in another, "
-                           "first %s",
-                           zone != NULL ? zone : "of the server", zones[r->dialect].change);
+    const char *zone = sql_rows_ask(r, zones[r->x.dialect].query, SQL_TEXTS(NULL));
+    return dr_sql_format(&r->x,
+                         "is converted in the time zone %s; if the migration ran in another, "
+                         "first %s",
+                         zone != NULL ? zone : "of the server", zones[r->x.dialect].change);
 }
 
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p)
@@ -337,21 +337,21 @@ void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct s
     const char *name = p->from->name;
     if (p->is_replaced && !p->from->is_generated && dr_fit_column_name(&t->place, name) == NULL) {
         warn(r, t, name,
-             sql_rows_format(r,
-                             "was replaced by a new column of that name, which gets the archived "
-                             "values; if the migration did not copy them, give --drop-column %s",
-                             name));
+             dr_sql_format(&r->x,
+                           "was replaced by a new column of that name, which gets the archived "
+                           "values; if the migration did not copy them, give --drop-column %s",
+                           name));
     }
     if (p->from->labels != NULL && p->to->labels != NULL && sql_rows_is_same_table(t)) {
         sql_rows_bind(r, postgres_reused_labels_sql, SQL_TEXTS(p->from->labels));
-        (void)sql_rows_send(r, take_label, &(struct labelling){r, t, p});
+        dr_sql_send(&r->x, take_label, &(struct labelling){r, t, p});
     }
     if (p->is_retyped && !p->is_foreign && was_computed(r, t, p)) {
         warn(r, t, name,
              "seems to have been converted with USING, which drover cannot know; repeat that "
              "expression on the restored rows");
     }
-    if (p->is_retyped && !p->is_foreign && r->dialect != DR_SQL_SQLITE &&
+    if (p->is_retyped && !p->is_foreign && r->x.dialect != DR_SQL_SQLITE &&
         has_zone(p->from) != has_zone(p->to)) {
         p->zone_advice = advise_zone(r);
         warn(r, t, name, p->zone_advice);

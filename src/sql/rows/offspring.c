@@ -36,7 +36,7 @@ static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t cou
 static int64_t read_sum(struct sql_run *r, const char *sql, const char *rest)
 {
     int64_t sum = -1;
-    dr_str_addf(&r->text, "%s%s", sql, rest);
+    dr_str_addf(&r->x.text, "%s%s", sql, rest);
     return sql_rows_attempt(r, add_number, &sum) == DR_OK ? sum : -1;
 }
 
@@ -83,7 +83,7 @@ const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k,
         dr_str_addf(&sql, " FROM %s", rows);
     }
     dr_str_addc(&sql, ')');
-    return sql_rows_take(r, &sql);
+    return dr_sql_keep(&r->x, &sql);
 }
 
 /* A relation, or a key of MariaDB, may refer to values that several rows share. */
@@ -138,11 +138,12 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
                 !sql_rows_names_one_row(k, parent.table)) {
                 continue;
             }
-            const char *rows = sql_rows_format(r, "%s%s WHERE %s", dr_sql_table_only(t), t->quoted,
-                                               sql_rows_join(r, k, false, parent.rows, items));
+            const char *rows =
+                dr_sql_format(&r->x, "%s%s WHERE %s", dr_sql_table_only(t), t->quoted,
+                              sql_rows_join(r, k, false, parent.rows, items));
             const int64_t found = read_sum(r, "SELECT count(*) FROM ", rows);
             const bool may_be_orphans =
-                parent.rows != NULL && (!is_declared || r->dialect == DR_SQL_SQLITE);
+                parent.rows != NULL && (!is_declared || r->x.dialect == DR_SQL_SQLITE);
             tree->is_doubtful |= found < 0 || tree->count == BRANCHES_MAX ||
                                  (found > 0 && (t == items.at[0]->target->table || may_be_orphans));
             if (found > 0 && !tree->is_doubtful) {
@@ -154,7 +155,9 @@ static void find_children(struct sql_run *r, struct branch parent, struct sql_li
 
 static int64_t read_changes(struct sql_run *r)
 {
-    return r->sql->changes == NULL ? -1 : read_sum(r, r->sql->changes, "");
+    return sql_rows_catalog(r->x.dialect)->changes == NULL
+               ? -1
+               : read_sum(r, sql_rows_catalog(r->x.dialect)->changes, "");
 }
 
 bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out)
@@ -172,7 +175,7 @@ static bool delete_branch(struct sql_run *r, const struct branch *b,
     struct sql_known *k = sql_rows_know(r, b->table->schema, b->table->name, false);
     const int64_t changes = read_changes(r);
     const int64_t rows = read_sum(r, "SELECT count(*) FROM ", b->rows);
-    dr_str_addf(&r->text, "DELETE FROM %s", b->rows);
+    dr_str_addf(&r->x.text, "DELETE FROM %s", b->rows);
     return sql_rows_attempt(r, NULL, NULL) == DR_OK && k != NULL &&
            ((changes >= 0 && read_changes(r) == changes + rows) ||
             sql_rows_only_adds(&sql_rows_read_triggers(r, k)->delete, &k->triggers.insert, parent,
@@ -198,12 +201,12 @@ void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t
         !(is_added || (changes >= 0 && read_changes(r) == changes))) {
         return;
     }
-    sql_rows_exec(r, "SAVEPOINT drover_offspring");
+    dr_sql_command(&r->x, "SAVEPOINT drover_offspring");
     for (size_t i = tree.count; i-- > 0;) {
         if (!delete_branch(r, &tree.at[i], t->table)) {
-            sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_offspring");
+            dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_offspring");
             break;
         }
     }
-    sql_rows_exec(r, "RELEASE SAVEPOINT drover_offspring");
+    dr_sql_command(&r->x, "RELEASE SAVEPOINT drover_offspring");
 }

@@ -84,7 +84,7 @@ static bool is_parent_table(const struct dr_sql_foreign_key *k, const struct dr_
 void sql_rows_link(struct sql_run *r)
 {
     size_t count = r->load->part_count;
-    if (r->dialect == DR_SQL_SQLITE && !r->load->follows_parents) {
+    if (r->x.dialect == DR_SQL_SQLITE && !r->load->follows_parents) {
         return;
     }
     for (const struct sql_target *t = r->target; t < r->target + count; t++) {

@@ -48,7 +48,7 @@ static bool fit_entry(struct sql_run *r, const json_t *entry, struct sql_target 
     *out = (struct sql_target){.part = part, .is_quiet = true};
     if (part != NULL) {
         part->shape = shape;
-        r->rc = dr_sql_shape_parse(entry, r->arena, shape, &r->err);
+        r->x.rc = dr_sql_shape_parse(entry, r->x.arena, shape, &r->err);
     }
     if (sql_rows_ok(r)) {
         sql_rows_fit(r, out, false);
@@ -216,9 +216,9 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
             value[i].data = sql_rows_text(r, &v[i]);
         }
     }
-    DR_ARRAY_GROW_IN(r->arena, t->item, t->item_count, w->room);
+    DR_ARRAY_GROW_IN(r->x.arena, t->item, t->item_count, w->room);
     t->item[t->item_count++] = (struct sql_item){.target = t, .value = value};
-    return r->rc;
+    return r->x.rc;
 }
 
 static struct sql_watch **watch_some(struct sql_run *r, struct sql_list children,
@@ -230,13 +230,13 @@ static struct sql_watch **watch_some(struct sql_run *r, struct sql_list children
         const struct sql_target *t = &x->target;
         const char *condition = sql_rows_join(r, x->key, x->is_parent,
                                               x->near == NULL ? NULL : x->near->rows, children);
-        x->rows = sql_rows_format(r, "%s WHERE %s", t->from, condition);
+        x->rows = dr_sql_format(&r->x, "%s WHERE %s", t->from, condition);
         struct sql_watch *w =
             t->is_key_enforced && t->compared.count > 0 ? sql_rows_alloc(r, 1, sizeof *w) : NULL;
         if (w != NULL) {
             *w = (struct sql_watch){.run = r, .target = *t};
             sql_rows_add_select(r, t);
-            dr_str_addf(&r->text, "%s%s", condition, r->sql->update_lock);
+            dr_str_addf(&r->x.text, "%s%s", condition, r->x.syntax->update_lock);
             (void)sql_rows_attempt(r, take_row, w);
             *link = w;
             link = &w->next;
@@ -265,7 +265,7 @@ struct sql_watch *sql_rows_watch_relatives(struct sql_run *r)
 /* A repair may fire a trigger that changes a row which was repaired before it. */
 void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first)
 {
-    sql_rows_mute(r, first != NULL && r->dialect == DR_SQL_POSTGRES && sql_rows_can_mute(r));
+    sql_rows_mute(r, first != NULL && r->x.is_pg && sql_rows_can_mute(r));
     r->has_repaired = false;
     for (int pass = 0; pass < (r->has_repaired ? 2 : 1); pass++) {
         for (struct sql_watch *w = first; sql_rows_ok(r) && w != NULL; w = w->next) {

@@ -35,7 +35,7 @@ static void add_sqlite_locator(const struct dr_sql_table *t, struct dr_str *sql)
 void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t)
 {
     struct dr_str sql = {0};
-    switch (r->dialect) {
+    switch (r->x.dialect) {
     case DR_SQL_MARIADB:
         add_mariadb_locator(t, &sql);
         break;
@@ -47,7 +47,7 @@ void sql_rows_choose_locator(struct sql_run *r, const struct dr_sql_table *t)
         add_sqlite_locator(t, &sql);
         break;
     }
-    r->locator = sql_rows_take(r, &sql);
+    r->locator = dr_sql_keep(&r->x, &sql);
 }
 
 void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_ctid)
@@ -60,10 +60,10 @@ void sql_rows_add_locators(struct sql_run *r, struct sql_list items, bool is_cti
             v.len -= (size_t)(ctid - (const char *)v.data);
             v.data = ctid;
         }
-        dr_str_add(&r->text, i == 0 ? " IN (" : ",");
-        sql_rows_add_literal(items.at[i]->target->table, &plain, NULL, &v, &r->text);
+        dr_str_add(&r->x.text, i == 0 ? " IN (" : ",");
+        sql_rows_add_literal(items.at[i]->target->table, &plain, NULL, &v, &r->x.text);
     }
-    dr_str_addc(&r->text, ')');
+    dr_str_addc(&r->x.text, ')');
 }
 
 static void add_condition(struct sql_run *r, struct sql_list items)
@@ -72,16 +72,16 @@ static void add_condition(struct sql_run *r, struct sql_list items)
     for (size_t i = 0; i < items.count; i++) {
         has_keys = has_keys && !items.at[i]->is_keyless;
     }
-    if (r->locator == NULL || (r->dialect == DR_SQL_MARIADB && has_keys)) {
+    if (r->locator == NULL || (r->x.dialect == DR_SQL_MARIADB && has_keys)) {
         sql_rows_add_keys(r, items);
-        dr_str_add(&r->text, r->locator == NULL ? "" : " AND ");
-    } else if (r->dialect == DR_SQL_POSTGRES) {
-        dr_str_add(&r->text, "ctid");
+        dr_str_add(&r->x.text, r->locator == NULL ? "" : " AND ");
+    } else if (r->x.is_pg) {
+        dr_str_add(&r->x.text, "ctid");
         sql_rows_add_locators(r, items, true);
-        dr_str_add(&r->text, " AND ");
+        dr_str_add(&r->x.text, " AND ");
     }
     if (r->locator != NULL) {
-        dr_str_add(&r->text, r->locator);
+        dr_str_add(&r->x.text, r->locator);
         sql_rows_add_locators(r, items, false);
     }
 }
@@ -102,24 +102,25 @@ static void check_referrers(struct sql_run *r, struct sql_list items)
         if (k->is_self || k->on_delete == DR_SQL_RESTRICT) {
             continue;
         }
-        r->rows_seen = k->columns.count == 0 || (!k->is_readable && r->dialect != DR_SQL_SQLITE);
+        r->rows_seen = k->columns.count == 0 || (!k->is_readable && r->x.dialect != DR_SQL_SQLITE);
         if (r->rows_seen == 0) {
-            dr_str_addf(&r->text, "%s WHERE ", items.at[0]->target->from);
+            dr_str_addf(&r->x.text, "%s WHERE ", items.at[0]->target->from);
             add_condition(r, items);
-            const char *join = sql_rows_join(r, k, false, sql_rows_take(r, &r->text), items);
-            dr_str_add(&r->text, "SELECT 1 FROM ");
-            dr_sql_quote_name(&r->text, k->child_schema);
-            dr_str_addc(&r->text, '.');
-            dr_sql_quote_name(&r->text, k->child_table);
-            dr_str_addf(&r->text, " WHERE %s LIMIT 1", join);
-            (void)sql_rows_send(r, count_row, r);
+            const char *join = sql_rows_join(r, k, false, dr_sql_keep(&r->x, &r->x.text), items);
+            dr_str_add(&r->x.text, "SELECT 1 FROM ");
+            dr_sql_quote_name(&r->x.text, k->child_schema);
+            dr_str_addc(&r->x.text, '.');
+            dr_sql_quote_name(&r->x.text, k->child_table);
+            dr_str_addf(&r->x.text, " WHERE %s LIMIT 1", join);
+            dr_sql_send(&r->x, count_row, r);
         }
         if (sql_rows_ok(r) && r->rows_seen > 0) {
-            r->rc = dr_fail(&r->err, DR_REFUSED,
-                            "a cascade could change rows of %s; remove those that refer to moved "
-                            "rows, and let this login read the whole table, past any row security; "
-                            "or roll back with --keep-dest",
-                            k->child_table);
+            r->x.rc =
+                dr_fail(&r->err, DR_REFUSED,
+                        "a cascade could change rows of %s; remove those that refer to moved "
+                        "rows, and let this login read the whole table, past any row security; "
+                        "or roll back with --keep-dest",
+                        k->child_table);
         }
     }
 }
@@ -127,17 +128,18 @@ static void check_referrers(struct sql_run *r, struct sql_list items)
 static void delete_items(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
     check_referrers(r, items);
-    dr_str_addf(&r->text, "DELETE FROM %s WHERE ", t->from);
+    dr_str_addf(&r->x.text, "DELETE FROM %s WHERE ", t->from);
     add_condition(r, items);
-    if (r->dialect == DR_SQL_MARIADB) {
-        dr_str_addf(&r->text, " LIMIT %zu", items.count);
+    if (r->x.dialect == DR_SQL_MARIADB) {
+        dr_str_addf(&r->x.text, " LIMIT %zu", items.count);
     }
-    uint64_t deleted = sql_rows_send(r, NULL, NULL);
+    dr_sql_send(&r->x, NULL, NULL);
+    uint64_t deleted = r->x.count;
     if (sql_rows_ok(r) && deleted != items.count) {
-        r->rc = dr_fail(&r->err, DR_CONFLICT,
-                        "%s: %" PRIu64 " rows were deleted where %zu were found; they have just "
-                        "changed, or a trigger or policy keeps them",
-                        t->shown, deleted, items.count);
+        r->x.rc = dr_fail(&r->err, DR_CONFLICT,
+                          "%s: %" PRIu64 " rows were deleted where %zu were found; they have just "
+                          "changed, or a trigger or policy keeps them",
+                          t->shown, deleted, items.count);
     }
 }
 
@@ -186,7 +188,7 @@ static void share_copies(struct sql_run *r, struct sql_item *first, struct sql_l
             run.count++;
         }
         from += run.count;
-        if (r->dialect == DR_SQL_MARIADB && has_locator(left, run.at[0]->copy)) {
+        if (r->x.dialect == DR_SQL_MARIADB && has_locator(left, run.at[0]->copy)) {
             delete_all(r, first->target, run);
         } else {
             memmove(bulk->at + bulk->count, run.at, run.count * sizeof(struct sql_item *));
@@ -208,8 +210,8 @@ void sql_rows_remove(struct sql_run *r, struct sql_target *t)
     }
     sql_rows_scan(r, t, items);
     if (sql_rows_ok(r) && r->rows_seen > 0) {
-        r->rc = dr_sql_table_read(r->db, t->table->schema, t->table->name, DR_SQL_CHILDREN,
-                                  &r->referred, &r->err);
+        r->x.rc = dr_sql_table_read(r->x.db, t->table->schema, t->table->name, DR_SQL_CHILDREN,
+                                    &r->referred, &r->err);
     }
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         struct sql_item *item = items.at[i];

@@ -1,25 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by the files of the loader.
- *
- * The first failure of a run sticks in it, be it of a statement or an allocation. Later statements
- * do nothing, so a caller checks only before it relies on a result. */
+/* Shared by the files of the loader. A run is a script, so its first failure sticks. */
 #pragma once
 
+#include "sql/db/script.h"
 #include "sql/rows/rows.h"
 
 /* ---- dialect.c ---- */
 
-struct sql_dialect {
-    const char *lock;   /* keeps the table %s from being altered */
-    const char *insert; /* into the table %s, with the columns %s; rows follow */
-    const char *tuples_open, *tuples_close;
-    const char *share_lock, *update_lock;
-    /* A temporary table with a number and the column %s of the table %s. */
-    const char *create_scratch, *drop_scratch;
+struct sql_rows_catalog {
     const char *code;    /* of the triggers and routines that a table may run; see triggers.c */
     const char *changes; /* numbers whose sum grows with each updated or deleted row, or NULL */
 };
-const struct sql_dialect *sql_rows_dialect(enum dr_dialect dialect);
+const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect);
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine); /* accepts NULL */
 
 /* ---- literal.c ---- */
@@ -140,21 +132,14 @@ struct sql_list {
 };
 
 struct sql_run {
+    struct dr_sql_script x;
+    struct dr_err err; /* of `x` */
     struct dr_sql_loader *loader;
-    struct dr_sqldb *db;
-    enum dr_dialect dialect;
-    const struct sql_dialect *sql;
     const struct dr_sql_load *load;
-    struct dr_arena *arena;
-    enum dr_code rc;
-    struct dr_err err;
-    struct dr_sqldb_refusal refusal; /* of the statement that failed last */
 
-    struct dr_str text; /* the next statement */
-    struct dr_value *param;
-    size_t param_count, param_room, param_bytes;
-    bool is_lenient; /* MariaDB runs it without strict mode */
-    bool is_local;   /* statements run in the server's time zone */
+    size_t param_bytes; /* of the next statement */
+    bool is_lenient;    /* MariaDB runs it without strict mode */
+    bool is_local;      /* statements run in the server's time zone */
     bool is_writing;
 
     struct sql_target *target; /* one for each part */
@@ -178,37 +163,31 @@ void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
 enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err); /* returns the failure */
 static inline bool sql_rows_ok(const struct sql_run *r)
 {
-    return r->rc == DR_OK;
+    return r->x.rc == DR_OK;
 }
 /* Notes that JSON could not be built unless `is_there`, which it returns. */
 static inline bool sql_rows_have(struct sql_run *r, bool is_there)
 {
     if (!is_there && sql_rows_ok(r)) {
-        r->rc = dr_fail_text(&r->err);
+        r->x.rc = dr_fail_text(&r->err);
     }
     return is_there;
 }
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each); /* zeroed, or NULL */
-/* Copies `text` into the run's arena and releases it. */
-const char *sql_rows_take(struct sql_run *r, struct dr_str *text);
-const char *sql_rows_format(struct sql_run *r, const char *fmt, ...) DR_PRINTF(2, 3);
-const char *sql_rows_text(struct sql_run *r, const struct dr_value *v); /* a copy; "" for NULL */
-/* Appends a literal or a parameter to r->text. */
+const char *sql_rows_text(struct sql_run *r, const struct dr_value *v);   /* a copy; "" for NULL */
+/* Appends a literal or a parameter to r->x.text. */
 void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_sql_column *c, const char *charset,
                         const struct dr_value *v);
 void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const struct sql_pair *p,
                           const struct dr_value *v); /* an archived value, also while is_local */
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair);
-/* Runs r->text and clears it. `row` may be NULL. Returns the number of rows affected. */
-uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
-void sql_rows_exec(struct sql_run *r, const char *sql); /* leaves r->text alone */
-/* Runs r->text. If the server rejects it, the run goes on, and the code is returned. */
+/* Runs r->x.text. If the server rejects it, the run goes on, and the code is returned. */
 enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg);
 #define SQL_TEXTS(...) ((const char *const[]){__VA_ARGS__, NULL})
-/* Appends `sql` to r->text, with parameters. */
+/* Appends `sql` to r->x.text, with parameters. */
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts);
-/* Attempts r->text and then `sql` as one query, with parameters. Returns its text, or NULL. */
+/* Attempts r->x.text and then `sql` as one query, with parameters. Returns its text, or NULL. */
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts);
 /* Enters the server's time zone, or returns to UTC. On PostgreSQL only inside a try. */
 void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UTC again */
@@ -218,7 +197,7 @@ void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UT
 size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
                            const struct dr_sql_columns *pairs);
 void sql_rows_try(struct sql_run *r);
-/* Ends a try. False if a row made it fail: see r->refusal. It is taken back then, and unless
+/* Ends a try. False if a row made it fail: see r->x.refusal. It is taken back then, and unless
  * `is_wanted`. Any other failure sticks. */
 bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
 /* True, and the failure is forgotten, if a row is to blame for it. */

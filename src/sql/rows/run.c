@@ -3,58 +3,57 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
 
 enum { ZONE_ITEMS_MAX = 500 };
 enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
 
+#define LENIENT                                                                                    \
+    "@drover_mode = @@sql_mode, sql_mode = "                                                       \
+    "'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES',"
+#define USUAL "foreign_key_checks = 1, time_zone = '+00:00'"
+
+/* MariaDB's settings hold for one statement, so that no failure can leave them behind. */
+static void prepare_statement(struct dr_sql_script *x, bool has_rows)
+{
+    struct sql_run *r = (struct sql_run *)x;
+    if (!has_rows && x->dialect == DR_SQL_MARIADB &&
+        (r->is_lenient || r->checks_itself || r->is_local)) {
+        x->setting.enter = dr_sql_format(x, "SET %s foreign_key_checks = %d, time_zone = %s",
+                                         r->is_lenient ? LENIENT : "", !r->checks_itself,
+                                         r->is_local ? "@@global.time_zone" : "'+00:00'");
+        x->setting.leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
+    }
+    r->param_bytes = 0;
+    r->is_lenient = false;
+}
+
 void sql_rows_run_init(struct sql_run *r, struct dr_sql_loader *loader,
                        const struct dr_sql_load *load)
 {
-    enum dr_dialect dialect = dr_sqldb_info(loader->db)->dialect;
-    *r = (struct sql_run){.loader = loader,
-                          .db = loader->db,
-                          .dialect = dialect,
-                          .sql = sql_rows_dialect(dialect),
-                          .load = load,
-                          .arena = dr_arena_create(BLOCK_BYTES)};
+    *r = (struct sql_run){.x = dr_sql_script(loader->db, dr_arena_create(BLOCK_BYTES), &r->err),
+                          .loader = loader,
+                          .load = load};
+    r->x.owns_arena = true;
+    r->x.prepare = prepare_statement;
 }
 
 enum dr_code sql_rows_run_fini(struct sql_run *r, struct dr_err *err)
 {
-    dr_arena_destroy(r->arena);
-    dr_str_fini(&r->text);
-    dr_free(r->param);
+    dr_sql_script_fini(&r->x);
     if (!sql_rows_ok(r) && err != NULL) {
         *err = r->err;
     }
-    return r->rc;
+    return r->x.rc;
 }
 
 /* ---- memory ---- */
 
 void *sql_rows_alloc(struct sql_run *r, size_t count, size_t bytes_each)
 {
-    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->arena, count * bytes_each + 1) : NULL;
+    void *memory = sql_rows_ok(r) ? dr_arena_alloc(r->x.arena, count * bytes_each + 1) : NULL;
     return sql_rows_have(r, memory != NULL) ? memset(memory, 0, count * bytes_each) : NULL;
-}
-
-const char *sql_rows_take(struct sql_run *r, struct dr_str *text)
-{
-    const char *copy = !sql_rows_ok(r) ? NULL : dr_arena_strdup(r->arena, dr_str_text(text));
-    dr_str_fini(text);
-    return sql_rows_have(r, copy != NULL) ? copy : "";
-}
-
-const char *sql_rows_format(struct sql_run *r, const char *fmt, ...)
-{
-    va_list args;
-    va_start(args, fmt);
-    const char *text = dr_arena_vprintf(r->arena, fmt, args);
-    va_end(args);
-    return text;
 }
 
 const char *sql_rows_text(struct sql_run *r, const struct dr_value *v)
@@ -82,24 +81,23 @@ void sql_rows_add_value(struct sql_run *r, const struct dr_sql_table *t,
                         const struct dr_value *v)
 {
     bool is_long = dr_value_has_bytes(v) && v->len > LITERAL_BYTES_MAX;
-    if (r->dialect == DR_SQL_POSTGRES || (r->dialect == DR_SQL_MARIADB && !is_long)) {
+    if (r->x.is_pg || (r->x.dialect == DR_SQL_MARIADB && !is_long)) {
         r->is_lenient = r->is_lenient || dr_sql_is_enum_error(c, v);
-        sql_rows_add_literal(t, c, charset, v, &r->text);
+        sql_rows_add_literal(t, c, charset, v, &r->x.text);
         return;
     }
-    DR_ARRAY_GROW(r->param, r->param_count, r->param_room);
-    r->param[r->param_count++] = *v;
+    dr_sql_bind(&r->x, v);
     r->param_bytes += dr_value_has_bytes(v) ? v->len : 0;
-    if (charset != NULL && v->type == DR_V_BLOB && r->dialect == DR_SQL_MARIADB) {
-        dr_str_addf(&r->text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
+    if (charset != NULL && v->type == DR_V_BLOB && r->x.dialect == DR_SQL_MARIADB) {
+        dr_str_addf(&r->x.text, "CONVERT(CAST(? AS BINARY) USING %s)", charset);
     } else {
-        dr_str_addc(&r->text, '?');
+        dr_str_addc(&r->x.text, '?');
     }
 }
 
 static bool is_instant(const struct sql_run *r, const struct sql_pair *p, const struct dr_value *v)
 {
-    return r->dialect == DR_SQL_MARIADB && p->to != NULL &&
+    return r->x.dialect == DR_SQL_MARIADB && p->to != NULL &&
            p->to->logical == DR_LOGICAL_TIMESTAMPTZ && v->type == DR_V_TEXT && v->len > 0 &&
            *(const char *)v->data != '0';
 }
@@ -108,9 +106,9 @@ void sql_rows_add_in_zone(struct sql_run *r, const struct sql_target *t, const s
                           const struct dr_value *v)
 {
     const bool is_shifted = r->is_local && is_instant(r, p, v);
-    dr_str_add(&r->text, is_shifted ? "CONVERT_TZ(" : "");
+    dr_str_add(&r->x.text, is_shifted ? "CONVERT_TZ(" : "");
     sql_rows_add_value(r, t->table, p->to, p->charset, v);
-    dr_str_add(&r->text, is_shifted ? ", '+00:00', @@time_zone)" : "");
+    dr_str_add(&r->x.text, is_shifted ? ", '+00:00', @@time_zone)" : "");
 }
 
 void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t pair)
@@ -118,79 +116,17 @@ void sql_rows_add_cell(struct sql_run *r, const struct sql_item *item, uint32_t 
     sql_rows_add_in_zone(r, item->target, &item->target->pair[pair], &item->value[pair]);
 }
 
-static void clear_statement(struct sql_run *r)
-{
-    dr_str_clear(&r->text);
-    r->param_count = 0;
-    r->param_bytes = 0;
-    r->is_lenient = false;
-}
-
-#define LENIENT                                                                                    \
-    "@drover_mode = @@sql_mode, sql_mode = "                                                       \
-    "'ANSI_QUOTES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES',"
-#define USUAL "foreign_key_checks = 1, time_zone = '+00:00'"
-
-/* MariaDB's settings hold for one statement, so that no failure can leave them behind. Returns
- * whether there are any. */
-static bool choose_setting(struct sql_run *r, struct dr_sqldb_setting *out)
-{
-    if (r->dialect != DR_SQL_MARIADB || !(r->is_lenient || r->checks_itself || r->is_local)) {
-        return false;
-    }
-    out->enter = sql_rows_format(r, "SET %s foreign_key_checks = %d, time_zone = %s",
-                                 r->is_lenient ? LENIENT : "", !r->checks_itself,
-                                 r->is_local ? "@@global.time_zone" : "'+00:00'");
-    out->leave = r->is_lenient ? "SET sql_mode = @drover_mode, " USUAL : "SET " USUAL;
-    return true;
-}
-
-uint64_t sql_rows_send(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
-{
-    struct dr_sqldb_setting setting;
-    const bool has_setting = row == NULL && choose_setting(r, &setting);
-    const char *sql = dr_str_text(&r->text);
-    uint32_t count = (uint32_t)r->param_count;
-    uint64_t affected = 0;
-    r->refusal.kind = DR_REFUSAL_NONE; /* an earlier failure can no longer be forgiven */
-    if (sql_rows_ok(r)) {
-        struct dr_err err = {0}; /* `row` may note a failure of its own in the run */
-        enum dr_code rc = has_setting ? dr_sqldb_run_with(r->db, &setting, sql, r->param, count,
-                                                          &affected, row, arg, &err)
-                          : row != NULL
-                              ? dr_sqldb_query(r->db, sql, r->param, count, row, arg, &err)
-                              : dr_sqldb_exec(r->db, sql, r->param, count, &affected, &err);
-        if (rc != DR_OK && sql_rows_ok(r)) {
-            r->rc = rc;
-            r->err = err;
-            r->refusal = dr_sqldb_refusal(r->db);
-        }
-    }
-    clear_statement(r);
-    return affected;
-}
-
-void sql_rows_exec(struct sql_run *r, const char *sql)
-{
-    if (sql_rows_ok(r)) {
-        r->rc = dr_sqldb_exec(r->db, sql, NULL, 0, NULL, &r->err);
-    }
-    if (!sql_rows_ok(r)) {
-        r->refusal.kind = DR_REFUSAL_NONE;
-    }
-}
-
 /* A savepoint takes nothing back in a table without transactions, and Spider refuses it. */
 static void run_if_useful(struct sql_run *r, const char *sql)
 {
-    bool is_useful = r->dialect != DR_SQL_MARIADB;
+    bool is_useful = r->x.dialect != DR_SQL_MARIADB;
     for (size_t i = 0; !is_useful && i < r->load->part_count; i++) {
         is_useful = r->target[i].table != NULL && r->target[i].table->is_transactional;
     }
     if (is_useful) {
-        sql_rows_exec(r, sql);
+        dr_sql_command(&r->x, sql);
     } else {
-        r->refusal.kind = sql_rows_ok(r) ? r->refusal.kind : DR_REFUSAL_NONE;
+        r->x.refusal.kind = sql_rows_ok(r) ? r->x.refusal.kind : DR_REFUSAL_NONE;
     }
 }
 
@@ -201,8 +137,9 @@ void sql_rows_try(struct sql_run *r)
 
 bool sql_rows_forgive(struct sql_run *r)
 {
-    bool is_refused = !sql_rows_ok(r) && r->rc != DR_NOMEM && r->refusal.kind != DR_REFUSAL_NONE;
-    r->rc = is_refused ? DR_OK : r->rc;
+    bool is_refused =
+        !sql_rows_ok(r) && r->x.rc != DR_NOMEM && r->x.refusal.kind != DR_REFUSAL_NONE;
+    r->x.rc = is_refused ? DR_OK : r->x.rc;
     return is_refused;
 }
 
@@ -212,7 +149,7 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
     if (is_refused || !is_wanted) {
         run_if_useful(r, "ROLLBACK TO SAVEPOINT drover_try");
     }
-    if (r->dialect != DR_SQL_MARIADB) { /* there the next savepoint of that name replaces it */
+    if (r->x.dialect != DR_SQL_MARIADB) { /* there the next savepoint of that name replaces it */
         run_if_useful(r, "RELEASE SAVEPOINT drover_try");
     }
     return !is_refused;
@@ -221,17 +158,17 @@ bool sql_rows_end_try(struct sql_run *r, bool is_wanted)
 enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
 {
     const bool was_ok = sql_rows_ok(r);
-    const bool was_open = dr_sqldb_in_transaction(r->db);
-    const bool is_guarded = r->dialect == DR_SQL_POSTGRES && was_open;
+    const bool was_open = dr_sqldb_in_transaction(r->x.db);
+    const bool is_guarded = r->x.is_pg && was_open;
     if (is_guarded) {
         sql_rows_try(r);
     }
-    (void)sql_rows_send(r, row, arg);
-    const enum dr_code rc = r->rc;
-    if (was_ok && was_open == dr_sqldb_in_transaction(r->db) &&
+    dr_sql_send(&r->x, row, arg);
+    const enum dr_code rc = r->x.rc;
+    if (was_ok && was_open == dr_sqldb_in_transaction(r->x.db) &&
         (sql_rows_forgive(r) || rc == DR_NOT_FOUND || rc == DR_DENIED || rc == DR_INPUT ||
          rc == DR_CONFLICT)) {
-        r->rc = DR_OK;
+        r->x.rc = DR_OK;
     }
     if (is_guarded && sql_rows_ok(r)) {
         (void)sql_rows_end_try(r, rc == DR_OK);
@@ -251,11 +188,9 @@ static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t coun
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 {
     for (; *texts != NULL; texts++) {
-        DR_ARRAY_GROW(r->param, r->param_count, r->param_room);
-        r->param[r->param_count++] =
-            (struct dr_value){.type = DR_V_TEXT, .data = *texts, .len = strlen(*texts)};
+        dr_sql_bind_text(&r->x, *texts);
     }
-    dr_str_add(&r->text, sql);
+    dr_str_add(&r->x.text, sql);
 }
 
 const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *texts)
@@ -263,14 +198,15 @@ const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *
     struct dr_str answer = {0};
     sql_rows_bind(r, sql, texts);
     (void)sql_rows_attempt(r, take_text, &answer);
-    const char *text = sql_rows_take(r, &answer);
+    const char *text = dr_sql_keep(&r->x, &answer);
     return text[0] == '\0' ? NULL : text;
 }
 
 void sql_rows_use_zone(struct sql_run *r, bool is_local)
 {
-    if (r->dialect == DR_SQL_POSTGRES && r->is_local != is_local && sql_rows_ok(r)) {
-        sql_rows_exec(r, is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
+    if (r->x.is_pg && r->is_local != is_local && sql_rows_ok(r)) {
+        dr_sql_command(&r->x,
+                       is_local ? "SET LOCAL TimeZone = DEFAULT" : "SET LOCAL TimeZone = 'UTC'");
     }
     r->is_local = is_local;
 }
@@ -282,34 +218,35 @@ static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql
 {
     struct dr_str answer = {0};
     bool has_instant = false;
-    dr_str_add(&r->text, "SELECT CONCAT(''");
+    dr_str_add(&r->x.text, "SELECT CONCAT(''");
     for (size_t i = 0; i < items.count && i < ZONE_ITEMS_MAX; i++) {
-        dr_str_add(&r->text, ", TRUE");
+        dr_str_add(&r->x.text, ", TRUE");
         for (uint32_t k = 0; k < pairs->count; k++) {
             if (is_instant(r, &items.at[i]->target->pair[pairs->at[k]],
                            &items.at[i]->value[pairs->at[k]])) {
-                dr_str_add(&r->text, " AND CONVERT_TZ(CONVERT_TZ(");
+                dr_str_add(&r->x.text, " AND CONVERT_TZ(CONVERT_TZ(");
                 sql_rows_add_cell(r, items.at[i], pairs->at[k]);
-                dr_str_addf(&r->text, ", '+00:00', '%s'), '%s', '+00:00') <=> ", zone, zone);
+                dr_str_addf(&r->x.text, ", '+00:00', '%s'), '%s', '+00:00') <=> ", zone, zone);
                 sql_rows_add_cell(r, items.at[i], pairs->at[k]);
                 has_instant = true;
             }
         }
     }
-    dr_str_addc(&r->text, ')');
+    dr_str_addc(&r->x.text, ')');
     if (!has_instant) {
-        clear_statement(r);
+        dr_sql_discard(&r->x);
+        r->param_bytes = 0;
         return NULL;
     }
-    (void)sql_rows_send(r, take_text, &answer);
-    return sql_rows_take(r, &answer);
+    dr_sql_send(&r->x, take_text, &answer);
+    return dr_sql_keep(&r->x, &answer);
 }
 
 size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
                            const struct dr_sql_columns *pairs)
 {
     bool may_repeat = false;
-    for (uint32_t k = 0; zone != NULL && r->dialect == DR_SQL_MARIADB && k < pairs->count; k++) {
+    for (uint32_t k = 0; zone != NULL && r->x.dialect == DR_SQL_MARIADB && k < pairs->count; k++) {
         const struct dr_sql_column *c = items.at[0]->target->pair[pairs->at[k]].to;
         may_repeat |=
             c != NULL && c->logical == DR_LOGICAL_TIMESTAMPTZ && strchr("+-", zone[0]) == NULL;
@@ -336,25 +273,25 @@ void sql_rows_reject_altered(struct sql_run *r, struct sql_item *item, const str
     const char *name = p->from->name;
     const char *reason = NULL;
     if (p->to->is_generated) {
-        reason = sql_rows_format(r,
-                                 "column %s is generated now, and would get another value; accept "
-                                 "that with --drop-column %s",
-                                 name, name);
+        reason = dr_sql_format(&r->x,
+                               "column %s is generated now, and would get another value; accept "
+                               "that with --drop-column %s",
+                               name, name);
     } else if (p->feeds != NULL) {
-        reason = sql_rows_format(
-            r,
+        reason = dr_sql_format(
+            &r->x,
             "a trigger changes column %s, and the new column %s is computed from that; "
             "let its trigger fire on UPDATE too, or accept any value with --drop-column %s",
             name, p->feeds, p->feeds);
     } else if (!p->is_retyped && item->target->fires) {
-        reason = sql_rows_format(r, "a trigger changes column %s", name);
+        reason = dr_sql_format(&r->x, "a trigger changes column %s", name);
     } else if (p->converts) {
-        reason = sql_rows_format(r, "column %s would get another value", name);
+        reason = dr_sql_format(&r->x, "column %s would get another value", name);
     } else {
-        reason = sql_rows_format(r,
-                                 "column %s (%s) does not take the value unchanged; accept the "
-                                 "server's conversion with --convert-column %s",
-                                 name, p->to->type, name);
+        reason = dr_sql_format(&r->x,
+                               "column %s (%s) does not take the value unchanged; accept the "
+                               "server's conversion with --convert-column %s",
+                               name, p->to->type, name);
     }
     sql_rows_reject(item, DR_REJECT_ALTERED, reason);
 }
@@ -394,8 +331,8 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
         [DR_REFUSAL_TRIGGER] = {DR_REJECT_REFUSED, "a trigger refuses it"},
         [DR_REFUSAL_POLICY] = {DR_REJECT_REFUSED, "a row security policy refuses it"},
     };
-    enum dr_refusal_kind kind = r->refusal.kind;
-    const char *name = r->refusal.name;
+    enum dr_refusal_kind kind = r->x.refusal.kind;
+    const char *name = r->x.refusal.name;
     const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
     if (p != NULL) {
         sql_rows_reject_altered(r, item, p);
@@ -403,7 +340,8 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
         item->state = SQL_ASSUMED;
     } else {
         sql_rows_reject(item, reasons[kind].cause,
-                        name[0] == '\0' ? reasons[kind].text
-                                        : sql_rows_format(r, "%s (%s)", reasons[kind].text, name));
+                        name[0] == '\0'
+                            ? reasons[kind].text
+                            : dr_sql_format(&r->x, "%s (%s)", reasons[kind].text, name));
     }
 }

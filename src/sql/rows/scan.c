@@ -31,13 +31,13 @@ struct scan {
 static void add_parent_check(struct sql_run *r, const struct dr_sql_table *t, uint32_t number)
 {
     const struct dr_sql_foreign_key *k = &t->foreign_key[number];
-    struct dr_str *sql = &r->text;
+    struct dr_str *sql = &r->x.text;
     dr_str_add(sql, " WHEN ");
     for (uint32_t i = 0; i < k->columns.count; i++) {
         dr_str_addf(sql, "%s IS NOT NULL AND ", t->column[k->columns.at[i]].quoted);
     }
     dr_str_addf(sql, "NOT EXISTS (SELECT 1 FROM %s",
-                r->dialect == DR_SQL_POSTGRES && !k->is_parent_partitioned ? "ONLY " : "");
+                r->x.is_pg && !k->is_parent_partitioned ? "ONLY " : "");
     dr_sql_quote_name(sql, k->parent_schema);
     dr_str_addc(sql, '.');
     dr_sql_quote_name(sql, k->parent_table);
@@ -46,27 +46,27 @@ static void add_parent_check(struct sql_run *r, const struct dr_sql_table *t, ui
         dr_sql_quote_name(sql, k->parent_column[i]);
         dr_str_addf(sql, " = drover_row.%s", t->column[k->columns.at[i]].quoted);
     }
-    dr_str_addf(sql, "%s) THEN %" PRIu32, r->sql->share_lock, number + 1);
+    dr_str_addf(sql, "%s) THEN %" PRIu32, r->x.syntax->share_lock, number + 1);
 }
 
 static void add_unique_check(struct sql_run *r, const struct sql_target *t, uint32_t number)
 {
     const struct dr_sql_columns *columns = &t->table->unique[number].columns;
-    dr_str_addf(&r->text,
+    dr_str_addf(&r->x.text,
                 " WHEN EXISTS (SELECT 1 FROM %s drover_other WHERE (tableoid, ctid) <> "
                 "(drover_row.tableoid, drover_row.ctid)",
                 t->from);
     for (uint32_t i = 0; i < columns->count; i++) {
         const char *name = t->table->column[columns->at[i]].quoted;
-        dr_str_addf(&r->text, " AND %s = drover_row.%s", name, name);
+        dr_str_addf(&r->x.text, " AND %s = drover_row.%s", name, name);
     }
-    dr_str_addf(&r->text, ") THEN -%" PRIu32, number + 1);
+    dr_str_addf(&r->x.text, ") THEN -%" PRIu32, number + 1);
 }
 
 static void add_violation(struct sql_run *r, const struct sql_target *t)
 {
     const struct dr_sql_table *table = t->table;
-    dr_str_add(&r->text, ", CASE WHEN 1 = 0 THEN 0");
+    dr_str_add(&r->x.text, ", CASE WHEN 1 = 0 THEN 0");
     for (uint32_t i = 0; i < table->unique_count; i++) {
         if (table->unique[i].is_deferrable) {
             add_unique_check(r, t, i);
@@ -75,7 +75,7 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
     for (uint32_t i = 0; !r->load->expects_parents && i < table->foreign_key_count; i++) {
         add_parent_check(r, table, i);
     }
-    dr_str_add(&r->text, " ELSE 0 END");
+    dr_str_add(&r->x.text, " ELSE 0 END");
 }
 
 void sql_rows_add_select(struct sql_run *r, const struct sql_target *t)
@@ -85,15 +85,15 @@ void sql_rows_add_select(struct sql_run *r, const struct sql_target *t)
         count--;
     }
     for (uint32_t i = 0; i < count; i++) {
-        dr_str_add(&r->text, i == 0 ? "SELECT " : ", ");
-        dr_str_add(&r->text, t->pair[i].read == NULL ? "NULL" : t->pair[i].read);
+        dr_str_add(&r->x.text, i == 0 ? "SELECT " : ", ");
+        dr_str_add(&r->x.text, t->pair[i].read == NULL ? "NULL" : t->pair[i].read);
     }
     if (r->checks_itself) {
         add_violation(r, t);
     } else if (r->locator != NULL) {
-        dr_str_addf(&r->text, ", %s", r->locator);
+        dr_str_addf(&r->x.text, ", %s", r->locator);
     }
-    dr_str_addf(&r->text, " FROM %s drover_row WHERE ", t->from);
+    dr_str_addf(&r->x.text, " FROM %s drover_row WHERE ", t->from);
 }
 
 /* ---- the rows that come ---- */
@@ -119,7 +119,7 @@ static void count_copy(struct scan *s, struct sql_item *item)
         item->copy = copy;
     }
     if (copy != NULL && dr_value_has_bytes(s->locator)) {
-        copy->locator.data = dr_arena_memdup(r->arena, s->locator->data, s->locator->len);
+        copy->locator.data = dr_arena_memdup(r->x.arena, s->locator->data, s->locator->len);
     }
 }
 
@@ -153,18 +153,18 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     s->violation = s->run->checks_itself ? (int32_t)value[count - 1].i : 0;
     if (item != NULL && item->is_keyless && s->only == NULL) {
         count_copy(s, item);
-        return s->run->rc;
+        return s->run->x.rc;
     }
     for (; item != NULL; item = s->only != NULL ? NULL : item->next) {
         compare_row(s, item, value);
     }
-    return s->run->rc;
+    return s->run->x.rc;
 }
 
 static void send_query(struct scan *s)
 {
-    dr_str_add(&s->run->text, s->run->scan_end == NULL ? "" : s->run->scan_end);
-    (void)sql_rows_send(s->run, take_row, s);
+    dr_str_add(&s->run->x.text, s->run->scan_end == NULL ? "" : s->run->scan_end);
+    dr_sql_send(&s->run->x, take_row, s);
 }
 
 /* ---- conditions ---- */
@@ -202,16 +202,16 @@ static bool is_dense(const struct range *range, size_t count)
 
 static void add_range(struct sql_run *r, const struct sql_pair *p, const struct range *range)
 {
-    dr_str_addf(&r->text, "(%s BETWEEN %" PRId64 " AND %" PRId64, p->to->quoted, range->first,
+    dr_str_addf(&r->x.text, "(%s BETWEEN %" PRId64 " AND %" PRId64, p->to->quoted, range->first,
                 range->last);
-    dr_str_addf(&r->text, range->has_null ? " OR %s IS NULL)" : ")", p->to->quoted);
+    dr_str_addf(&r->x.text, range->has_null ? " OR %s IS NULL)" : ")", p->to->quoted);
 }
 
 void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item)
 {
     const struct sql_target *t = item->target;
     for (uint32_t k = 0; k < t->key.count; k++) {
-        dr_str_addf(&r->text, "%s%s = ", k > 0 ? " AND " : "", t->pair[t->key.at[k]].to->quoted);
+        dr_str_addf(&r->x.text, "%s%s = ", k > 0 ? " AND " : "", t->pair[t->key.at[k]].to->quoted);
         sql_rows_add_cell(r, item, t->key.at[k]);
     }
 }
@@ -220,28 +220,28 @@ static void add_key_list(struct sql_run *r, const struct sql_target *t, struct s
 {
     bool is_tuple = t->key.count > 1;
     for (uint32_t k = 0; k < t->key.count; k++) {
-        dr_str_addf(&r->text, "%c%s", k == 0 ? '(' : ',', t->pair[t->key.at[k]].to->quoted);
+        dr_str_addf(&r->x.text, "%c%s", k == 0 ? '(' : ',', t->pair[t->key.at[k]].to->quoted);
     }
-    dr_str_addf(&r->text, ") IN %s", is_tuple ? r->sql->tuples_open : "(");
+    dr_str_addf(&r->x.text, ") IN %s", is_tuple ? r->x.syntax->tuples_open : "(");
     for (size_t i = 0; i < items.count; i++) {
-        dr_str_add(&r->text, i > 0 ? "," : "");
+        dr_str_add(&r->x.text, i > 0 ? "," : "");
         for (uint32_t k = 0; k < t->key.count; k++) {
-            dr_str_add(&r->text, k > 0 ? "," : is_tuple ? "(" : "");
+            dr_str_add(&r->x.text, k > 0 ? "," : is_tuple ? "(" : "");
             sql_rows_add_cell(r, items.at[i], t->key.at[k]);
-            if (is_tuple && r->dialect == DR_SQL_POSTGRES) {
-                dr_str_addf(&r->text, "::%s", t->pair[t->key.at[k]].to->type);
+            if (is_tuple && r->x.is_pg) {
+                dr_str_addf(&r->x.text, "::%s", t->pair[t->key.at[k]].to->type);
             }
         }
-        dr_str_add(&r->text, is_tuple ? ")" : "");
+        dr_str_add(&r->x.text, is_tuple ? ")" : "");
     }
-    dr_str_add(&r->text, is_tuple ? r->sql->tuples_close : ")");
+    dr_str_add(&r->x.text, is_tuple ? r->x.syntax->tuples_close : ")");
 }
 
 /* Sends the query. False if the server cannot compare a value with its column of today. */
 static bool try_query(struct scan *s)
 {
     struct sql_run *r = s->run;
-    if (r->dialect != DR_SQL_POSTGRES) {
+    if (r->x.dialect != DR_SQL_POSTGRES) {
         send_query(s);
         return !sql_rows_forgive(r);
     }
@@ -315,7 +315,7 @@ static bool can_filter(const struct sql_run *r, const struct sql_pair *p)
     if (p->is_retyped || (p->from->type == NULL && p->to->charset != NULL)) {
         return false;
     }
-    return r->dialect == DR_SQL_SQLITE || type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DATE ||
+    return r->x.dialect == DR_SQL_SQLITE || type == DR_LOGICAL_INTEGER || type == DR_LOGICAL_DATE ||
            type == DR_LOGICAL_TIMESTAMP || type == DR_LOGICAL_TIMESTAMPTZ ||
            type == DR_LOGICAL_UUID || type == DR_LOGICAL_BOOLEAN ||
            (type == DR_LOGICAL_TEXT && !dr_is_listed(p->to->base_type, "enum set"));
@@ -328,7 +328,7 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     const struct sql_pair *p = &s->target->pair[pair];
     struct sql_list distinct = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
     struct sql_index seen;
-    size_t bytes = r->text.len;
+    size_t bytes = r->x.text.len;
     bool has_null = false;
     sql_rows_index_init(&seen, items.count);
     for (size_t i = 0; sql_rows_ok(r) && bytes < LIST_BYTES_MAX && i < items.count; i++) {
@@ -342,15 +342,15 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     }
     sql_rows_index_fini(&seen);
     if (distinct.count == 0 || bytes >= LIST_BYTES_MAX ||
-        r->param_count + distinct.count > LIST_PARAMS_MAX) {
+        r->x.param_count + distinct.count > LIST_PARAMS_MAX) {
         return;
     }
-    dr_str_addf(&r->text, " AND (%s IN ", p->to->quoted);
+    dr_str_addf(&r->x.text, " AND (%s IN ", p->to->quoted);
     for (size_t i = 0; i < distinct.count; i++) {
-        dr_str_addc(&r->text, i == 0 ? '(' : ',');
+        dr_str_addc(&r->x.text, i == 0 ? '(' : ',');
         sql_rows_add_cell(r, distinct.at[i], pair);
     }
-    dr_str_addf(&r->text, has_null ? ") OR %s IS NULL)" : "))", p->to->quoted);
+    dr_str_addf(&r->x.text, has_null ? ") OR %s IS NULL)" : "))", p->to->quoted);
 }
 
 /* The conditions only spare reading: they let the server use any index that it has. */
@@ -361,13 +361,13 @@ static void scan_whole(struct scan *s, struct sql_list items)
     const struct sql_target *t = s->target;
     unsigned lists = 0;
     sql_rows_add_select(r, t);
-    dr_str_add(&r->text, "1 = 1");
+    dr_str_add(&r->x.text, "1 = 1");
     for (uint32_t k = 0; k < t->compared.count; k++) {
         uint32_t pair = t->compared.at[k];
         struct range range;
         bool is_range = find_range(items, pair, &range);
         if (is_range) {
-            dr_str_add(&r->text, " AND ");
+            dr_str_add(&r->x.text, " AND ");
             add_range(r, &t->pair[pair], &range);
         }
         if (!(is_range && is_dense(&range, items.count)) && can_filter(r, &t->pair[pair]) &&
@@ -381,7 +381,7 @@ static void scan_whole(struct scan *s, struct sql_list items)
             items.at[i]->copy = NULL;
         }
         sql_rows_add_select(r, t);
-        dr_str_add(&r->text, "1 = 1");
+        dr_str_add(&r->x.text, "1 = 1");
         send_query(s);
     }
     for (size_t i = 0; i < items.count; i++) {
@@ -444,7 +444,7 @@ void sql_rows_scan_rowid(struct sql_run *r, struct sql_item *item, uint32_t rowi
     item->found = 0;
     item->differs = NULL;
     sql_rows_add_select(r, item->target);
-    dr_str_addf(&r->text, "%s = ", item->target->pair[rowid_pair].to->quoted);
+    dr_str_addf(&r->x.text, "%s = ", item->target->pair[rowid_pair].to->quoted);
     sql_rows_add_cell(r, item, rowid_pair);
-    (void)sql_rows_send(r, take_row, &s);
+    dr_sql_send(&r->x, take_row, &s);
 }

@@ -28,15 +28,15 @@ static void reserve(struct sql_run *r, const struct sql_target *t, const struct 
                     int64_t id)
 {
     if (t->table->is_transactional && !dr_sql_table_fires(t->table, DR_SQL_ON_INSERT)) {
-        sql_rows_exec(r, "SAVEPOINT drover_reserve");
-        dr_str_addf(&r->text,
+        dr_sql_command(&r->x, "SAVEPOINT drover_reserve");
+        dr_str_addf(&r->x.text,
                     "/*M!100201 SET STATEMENT check_constraint_checks = 0 FOR */ INSERT IGNORE "
                     "INTO %s (%s) VALUES (%" PRId64 ")",
                     t->table->quoted, c->quoted, id);
         r->checks_itself = true; /* so that its references need no parents */
         (void)sql_rows_attempt(r, NULL, NULL);
         r->checks_itself = false;
-        sql_rows_exec(r, "ROLLBACK TO SAVEPOINT drover_reserve");
+        dr_sql_command(&r->x, "ROLLBACK TO SAVEPOINT drover_reserve");
     }
 }
 
@@ -44,10 +44,9 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
 {
     const struct dr_sql_column *c = t->pair[pair].to;
     const int64_t top = highest_id(c);
-    const char *rows = sql_rows_format(
-        r, "%s WHERE %s%s BETWEEN -%" PRId64 " AND %" PRId64, t->from, c->quoted,
-        r->dialect == DR_SQL_POSTGRES && c->logical == DR_LOGICAL_TEXT ? "::numeric" : "", top,
-        top);
+    const char *rows =
+        dr_sql_format(&r->x, "%s WHERE %s%s BETWEEN -%" PRId64 " AND %" PRId64, t->from, c->quoted,
+                      r->x.is_pg && c->logical == DR_LOGICAL_TEXT ? "::numeric" : "", top, top);
     int64_t low = INT64_MAX;
     int64_t high = INT64_MIN;
     bool is_high_missing = false;
@@ -60,9 +59,9 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
             high = id > high ? id : high;
         }
     }
-    if (low <= high && r->dialect == DR_SQL_POSTGRES) {
-        const char *ids = sql_rows_format(r, "{%" PRId64 ",%" PRId64 "}", low, high);
-        dr_str_addf(&r->text,
+    if (low <= high && r->x.is_pg) {
+        const char *ids = dr_sql_format(&r->x, "{%" PRId64 ",%" PRId64 "}", low, high);
+        dr_str_addf(&r->x.text,
                     "WITH ends AS (SELECT ARRAY[min(%s), max(%s)]::numeric[] || '%s' FROM %s),",
                     c->quoted, c->quoted, ids, rows);
         (void)sql_rows_ask(r, postgres_sequence_sql, SQL_TEXTS(t->table->quoted, c->name, ids));
@@ -70,7 +69,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
         const char *name = strchr(c->default_sql, '(') + 1;
         const int bytes = (int)strlen(name) - 1;
         dr_str_addf(
-            &r->text,
+            &r->x.text,
             "SELECT CONCAT(IF(increment < 0, (SELECT LEAST(0 + COALESCE(MIN(%s), 0), %" PRId64
             ") FROM %s), (SELECT GREATEST(0 + COALESCE(MAX(%s), 0), %" PRId64 ") FROM "
             "%s))) FROM %.*s WHERE NOT cycle_option AND (IF(increment < 0, %" PRId64 ", %" PRId64
@@ -78,7 +77,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
             c->quoted, low, rows, c->quoted, high, rows, bytes, name, low, high);
         const char *end = sql_rows_ask(r, "", SQL_TEXTS(NULL));
         if (end != NULL) {
-            dr_str_addf(&r->text, "DO SETVAL(%.*s, %s)", bytes, name, end);
+            dr_str_addf(&r->x.text, "DO SETVAL(%.*s, %s)", bytes, name, end);
             (void)sql_rows_attempt(r, NULL, NULL);
         }
     } else if (is_high_missing && high > 0) {
@@ -88,7 +87,7 @@ static void advance(struct sql_run *r, const struct sql_target *t, uint32_t pair
 
 void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t)
 {
-    for (uint32_t k = 0; r->dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
+    for (uint32_t k = 0; r->x.dialect != DR_SQL_SQLITE && k < t->written.count; k++) {
         const char *sql = t->pair[t->written.at[k]].to->default_sql;
         if (sql != NULL && (strcmp(sql, "DEFAULT") == 0 || fnmatch("nextval(*)", sql, 0) == 0)) {
             advance(r, t, t->written.at[k]);

@@ -15,7 +15,7 @@ struct sweep {
 /* Only where the server checks foreign keys must a ring be written at once. */
 static bool keeps_rings(const struct sql_run *r)
 {
-    return r->dialect == DR_SQL_POSTGRES && !r->checks_itself;
+    return r->x.is_pg && !r->checks_itself;
 }
 
 /* Nothing takes back what a failed statement wrote into a table without transactions. Rows go in
@@ -83,7 +83,7 @@ static bool has_parent_in_conflict(const struct sql_item *item)
 
 static void give_up(struct sql_run *r, struct sql_item *item)
 {
-    enum dr_refusal_kind kind = r->refusal.kind;
+    enum dr_refusal_kind kind = r->x.refusal.kind;
     sql_rows_reject_refused(r, item);
     item->is_provisional = kind == DR_REFUSAL_UNIQUE || kind == DR_REFUSAL_PARENT;
     if (kind == DR_REFUSAL_UNIQUE) {
@@ -97,17 +97,17 @@ static void give_up(struct sql_run *r, struct sql_item *item)
  * fault. If there is none, they all are. */
 static void give_up_ring(struct sql_run *r, struct sql_list ring)
 {
-    struct dr_sqldb_refusal refusal = r->refusal;
+    struct dr_sqldb_refusal refusal = r->x.refusal;
     bool has_culprit = false;
     for (size_t i = 0; sql_rows_ok(r) && i < ring.count; i++) {
         if (!try_items(r, (struct sql_list){&ring.at[i], 1}, false) &&
-            r->refusal.kind != DR_REFUSAL_PARENT) {
+            r->x.refusal.kind != DR_REFUSAL_PARENT) {
             give_up(r, ring.at[i]);
             has_culprit = true;
         }
     }
     for (size_t i = 0; !has_culprit && i < ring.count; i++) {
-        r->refusal = refusal;
+        r->x.refusal = refusal;
         give_up(r, ring.at[i]);
     }
 }

@@ -30,7 +30,7 @@ struct reader {
 
 static struct dr_sql_token next(const struct reader *x, struct dr_sql_token t)
 {
-    return dr_sql_scan_after(x->run->dialect, t);
+    return dr_sql_scan_after(x->run->x.dialect, t);
 }
 
 static const char *keep(struct reader *x, const char *from, const char *upto)
@@ -51,11 +51,11 @@ static enum dr_code take_piece(void *arg, const struct dr_value *v, uint32_t cou
                     : dr_sql_token_is(t, "delete") ? DR_SQL_ON_DELETE
                                                    : 0;
         p.events |= dr_sql_token_is(t, "routine") ? ON_CALL : 0;
-        p.is_before |= dr_sql_token_is(t, "before") && x->run->dialect != DR_SQL_SQLITE;
+        p.is_before |= dr_sql_token_is(t, "before") && x->run->x.dialect != DR_SQL_SQLITE;
     }
-    DR_ARRAY_GROW_IN(x->run->arena, x->piece, x->count, x->room);
+    DR_ARRAY_GROW_IN(x->run->x.arena, x->piece, x->count, x->room);
     x->piece[x->count++] = p;
-    return x->run->rc;
+    return x->run->x.rc;
 }
 
 /* The first token outside of parentheses that is one of the words, or that ends the statement. */
@@ -140,7 +140,7 @@ static void read_code(struct reader *x, const struct piece *p, const char *code)
     struct dr_sql_token before = {code, 0};
     const char *into = "";
     for (struct dr_sql_token t = next(x, before); t.len > 0; before = t, t = next(x, t)) {
-        const bool lacks_into = x->run->dialect == DR_SQL_MARIADB &&
+        const bool lacks_into = x->run->x.dialect == DR_SQL_MARIADB &&
                                 dr_sql_token_is(before, "insert replace") &&
                                 !dr_sql_token_is(t, "( on") && !dr_sql_token_is(next(x, t), "into");
         if (lacks_into || (dr_sql_token_is(t, "into") &&
@@ -179,8 +179,8 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     for (struct dr_sql_token t = {p->code, 0}; (t = next(x, t)).len > 0;) {
         dr_str_addf(&text, "%.*s ", (int)t.len, t.at);
     }
-    const char *code = sql_rows_take(x->run, &text); /* without comments */
-    const enum dr_dialect dialect = x->run->dialect;
+    const char *code = dr_sql_keep(&x->run->x, &text); /* without comments */
+    const enum dr_dialect dialect = x->run->x.dialect;
     p->is_read = true;
     x->effects->is_unclear |=
         code[0] == '\0' || dr_sql_scan_has_word(dialect, code, "execute plpy");
@@ -214,16 +214,16 @@ static void read_event(struct reader *x, const char *table, unsigned events, str
             i = 0;
         }
     }
-    const char *before = sql_rows_take(x->run, &x->before);
-    const char *all = sql_rows_take(x->run, &x->all);
+    const char *before = dr_sql_keep(&x->run->x, &x->before);
+    const char *all = dr_sql_keep(&x->run->x, &x->all);
     const char *words = table == NULL ? "" : e->is_unclear ? all : before;
     e->words = keep(x, words, strchr(words, '\0'));
 }
 
 static void find_pieces(struct reader *x, const struct dr_sql_table *t)
 {
-    sql_rows_bind(x->run, x->run->sql->code, SQL_TEXTS(t->schema, t->name));
-    (void)sql_rows_send(x->run, take_piece, x);
+    sql_rows_bind(x->run, sql_rows_catalog(x->run->x.dialect)->code, SQL_TEXTS(t->schema, t->name));
+    dr_sql_send(&x->run->x, take_piece, x);
 }
 
 const struct sql_triggers *sql_rows_read_triggers(struct sql_run *r, struct sql_known *k)

@@ -99,8 +99,8 @@ static void take_parent(struct sql_reading *r, const struct dr_value *v)
     struct dr_sql_table *t = r->table;
     const struct dr_sql_foreign_key *k = take_key(r, v, &t->foreign_key, &t->foreign_key_count, 4);
     if (k != NULL && !has_columns(k)) {
-        r->rc =
-            dr_fail(r->err, DR_STALE, "the columns of %s changed while they were read", t->quoted);
+        r->x.rc = dr_fail(r->x.err, DR_STALE, "the columns of %s changed while they were read",
+                          t->quoted);
     }
 }
 
@@ -155,7 +155,8 @@ static void take_referrer(struct sql_reading *r, const struct dr_value *v)
 static void read_referrers(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
-    const char *sql = dr_sqldb_info(r->db)->is_mysql ? mysql_referrers_sql : mariadb_referrers_sql;
+    const char *sql =
+        dr_sqldb_info(r->x.db)->is_mysql ? mysql_referrers_sql : mariadb_referrers_sql;
     if (!t->may_miss_children) {
         sql_table_ask(r, sql, take_referrer);
         t->may_miss_children = sql_table_forgive(r);
@@ -166,7 +167,7 @@ static void read_referrers(struct sql_reading *r)
         sql_table_ask_about(r, sql, t->schema, t->listed_name, take_referrer);
     }
     if (t->child_count > 0) {
-        dr_sqldb_catalog_expect_answers(r->db, sql);
+        dr_sqldb_catalog_expect_answers(r->x.db, sql);
     }
 }
 
@@ -186,8 +187,9 @@ static bool can_read(struct sql_reading *r, const struct dr_sql_foreign_key *k)
         dr_str_add(&sql, i == 0 ? "SELECT " : ", ");
         dr_sql_quote_name(&sql, k->child_column[i]);
     }
-    dr_str_addf(&sql, " FROM %s LIMIT 0", sql_table_quote(r, k->child_schema, k->child_table));
-    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, NULL);
+    dr_str_addf(&sql, " FROM %s LIMIT 0",
+                dr_sql_table_name(&r->x, k->child_schema, k->child_table));
+    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), NULL, NULL, NULL);
     return !sql_table_forgive(r);
 }
 
@@ -202,14 +204,14 @@ static void reveal(struct sql_reading *r, const struct dr_sql_foreign_key *hidde
             hidden[i].on_delete == any.on_delete ? any.on_delete : DR_SQL_UNKNOWN_ACTION;
     }
     sql_table_ask_about(r, r->sql->parents, any.child_schema, any.child_table, take_innodb_child);
-    for (uint32_t i = first; r->rc == DR_OK && i < t->child_count; i++) {
+    for (uint32_t i = first; r->x.rc == DR_OK && i < t->child_count; i++) {
         struct dr_sql_foreign_key *k = &t->child[i];
         k->on_delete = k->on_delete == DR_SQL_UNKNOWN_ACTION ? any.on_delete : k->on_delete;
         k->is_indexed = true; /* InnoDB insists on it */
         k->is_readable =
             sql_table_is_readable(r, k->child_schema, k->child_table) || can_read(r, k);
     }
-    while (r->rc == DR_OK && t->child_count < first + count) {
+    while (r->x.rc == DR_OK && t->child_count < first + count) {
         (void)add_key(r, &t->child, &t->child_count, any);
     }
 }
@@ -259,7 +261,6 @@ enum dr_code dr_sql_table_has_new_child(struct dr_sqldb *db, const struct dr_sql
                                         bool *out, struct dr_err *err)
 {
     struct dr_sql_table now = *t;
-    struct sql_reading r = {.db = db, .table = &now, .err = err};
     *out = false;
     if (t->dialect != DR_SQL_MARIADB) {
         return DR_OK;
@@ -267,7 +268,9 @@ enum dr_code dr_sql_table_has_new_child(struct dr_sqldb *db, const struct dr_sql
     now.arena = dr_arena_create(1024);
     now.child = NULL;
     now.child_count = 0;
+    struct sql_reading r = sql_table_reading(db, &now, err);
     read_referrers(&r);
+    dr_sql_script_fini(&r.x);
     for (uint32_t i = 0; i < now.child_count; i++) {
         const struct dr_sql_foreign_key *k = &now.child[i];
         int64_t surplus = 0;
@@ -281,5 +284,5 @@ enum dr_code dr_sql_table_has_new_child(struct dr_sqldb *db, const struct dr_sql
         *out = *out || surplus > 0;
     }
     dr_arena_destroy(now.arena);
-    return r.rc;
+    return r.x.rc;
 }

@@ -97,8 +97,8 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
                                 .default_sql = sql_table_text(r, &v[12]),
                                 .ignores_case = sql_table_is_true(&v[13])};
     if (c->name == NULL || c->type == NULL || c->base_type == NULL) {
-        r->rc =
-            dr_fail(r->err, DR_CORRUPT, "the catalog has a column of %s without a type", t->quoted);
+        r->x.rc = dr_fail(r->x.err, DR_CORRUPT, "the catalog has a column of %s without a type",
+                          t->quoted);
         return;
     }
     if (t->dialect == DR_SQL_POSTGRES) {
@@ -109,9 +109,9 @@ static void take_column(struct sql_reading *r, const struct dr_value *v)
     c->is_rowid = strcmp(c->base_type, "hidden rowid") == 0;
     c->logical = logical_of(t->dialect, c->base_type);
     c->charset = choose_charset(t, c, sql_table_text(r, &v[3]));
-    c->quoted = sql_table_quote(r, NULL, c->name);
+    c->quoted = dr_sql_table_name(&r->x, NULL, c->name);
     dr_sql_table_add_read(t, c, c->charset, &read);
-    c->read = sql_table_keep(r, &read);
+    c->read = dr_sql_keep(&r->x, &read);
 }
 
 void sql_table_read_columns(struct sql_reading *r)

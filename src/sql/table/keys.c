@@ -76,7 +76,7 @@ void sql_table_read_indexes(struct sql_reading *r)
     sql_table_ask(r, r->sql->indexes, take_index);
     t->unique = dr_arena_alloc(t->arena, (t->index_count + 1) * sizeof *t->unique);
     for (int pass = 0; pass < 2; pass++) {
-        for (uint32_t i = 0; r->rc == DR_OK && i < t->index_count; i++) {
+        for (uint32_t i = 0; r->x.rc == DR_OK && i < t->index_count; i++) {
             const struct dr_sql_index *x = &t->index[i];
             if (x->is_primary == (pass == 0) && x->is_unique && x->is_valid &&
                 x->predicate == NULL) {

@@ -26,12 +26,12 @@
 #include <text/sql/table/catalog/sqlite_table.sql.h>
 #include <text/sql/table/catalog/sqlite_triggers.sql.h>
 
-#include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
 enum { PARAMS_MAX = 6 };
 
-const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
+struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t,
+                                     struct dr_err *err)
 {
     static const struct sql_catalog catalogs[] = {
         [DR_SQL_MARIADB] = {.table = mariadb_table_sql,
@@ -59,7 +59,10 @@ const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
                            .triggers = sqlite_triggers_sql,
                            .children = sqlite_children_sql},
     };
-    return &catalogs[dialect];
+    struct sql_reading r = {
+        .x = dr_sql_script(db, t->arena, err), .sql = &catalogs[t->dialect], .table = t};
+    r.x.is_remembered = true;
+    return r;
 }
 
 struct asking {
@@ -74,28 +77,23 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     if (asking->take != NULL) {
         asking->take(asking->reading, v);
     }
-    return asking->reading->rc;
+    return DR_OK;
 }
 
 void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *schema,
                          const char *name, sql_take_fn take)
 {
-    struct asking asking = {r, take};
-    struct dr_value param[PARAMS_MAX];
     uint32_t count = 0;
     uint32_t count_max = schema == NULL                       ? 0
                          : r->table->dialect == DR_SQL_SQLITE ? 2 /* it numbers them */
                                                               : PARAMS_MAX;
-    if (sql == NULL || r->rc != DR_OK) {
+    if (sql == NULL || r->x.rc != DR_OK) {
         return;
     }
     for (const char *at = sql; count < count_max && (at = strchr(at, '?')) != NULL; at++) {
-        const char *text = count % 2 == 0 ? schema : name;
-        param[count++] = (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
+        dr_sql_bind_text(&r->x, count++ % 2 == 0 ? schema : name);
     }
-    r->rc = r->needs_fresh
-                ? dr_sqldb_query(r->db, sql, param, count, take_row, &asking, r->err)
-                : dr_sqldb_catalog_query(r->db, sql, param, count, take_row, &asking, r->err);
+    dr_sql_each(&r->x, take_row, &(struct asking){r, take}, "%s", sql);
 }
 
 void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)
@@ -106,37 +104,10 @@ void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take)
 
 bool sql_table_forgive(struct sql_reading *r)
 {
-    if (r->rc != DR_NOT_FOUND && r->rc != DR_DENIED) {
-        return false;
-    }
-    r->rc = DR_OK;
-    dr_err_clear(r->err);
-    return true;
+    return dr_sql_forgive(&r->x, DR_NOT_FOUND) || dr_sql_forgive(&r->x, DR_DENIED);
 }
 
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
 {
-    if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
-        return NULL;
-    }
-    return dr_arena_printf(r->table->arena, "%.*s", (int)v->len,
-                           v->len == 0 ? "" : (const char *)v->data);
-}
-
-const char *sql_table_keep(struct sql_reading *r, struct dr_str *text)
-{
-    const char *copy = dr_arena_strdup(r->table->arena, dr_str_text(text));
-    dr_str_fini(text);
-    return copy;
-}
-
-const char *sql_table_quote(struct sql_reading *r, const char *schema, const char *name)
-{
-    struct dr_str text = {0};
-    if (schema != NULL) {
-        dr_sql_quote_name(&text, schema);
-        dr_str_addc(&text, '.');
-    }
-    dr_sql_quote_name(&text, name);
-    return sql_table_keep(r, &text);
+    return v->type == DR_V_INT ? NULL : dr_sql_text(r->x.arena, v);
 }

@@ -46,7 +46,7 @@ static void run(struct sql_reading *r, const char *before, const char *quoted, c
 {
     struct dr_str sql = {0};
     dr_str_addf(&sql, "%s %s %s", before, quoted, after);
-    sql_table_ask_about(r, sql_table_keep(r, &sql), NULL, NULL, NULL);
+    sql_table_ask_about(r, dr_sql_keep(&r->x, &sql), NULL, NULL, NULL);
 }
 
 static void take_opened(struct sql_reading *r, const struct dr_value *v)
@@ -78,7 +78,7 @@ static int64_t count_opened(struct sql_reading *r, const char *verb, const char 
 static void look_for_hidden_cascade(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
-    if (r->rc != DR_OK || dr_sql_table_fires(t, DR_SQL_ON_DELETE) || t->is_versioned) {
+    if (r->x.rc != DR_OK || dr_sql_table_fires(t, DR_SQL_ON_DELETE) || t->is_versioned) {
         return;
     }
     int64_t surplus = count_opened(r, "EXPLAIN DELETE FROM", t->quoted) -
@@ -86,13 +86,13 @@ static void look_for_hidden_cascade(struct sql_reading *r)
     const char *last = "";
     for (uint32_t i = 0; surplus > 0 && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
-        const char *child = sql_table_quote(r, k->child_schema, k->child_table);
+        const char *child = dr_sql_table_name(&r->x, k->child_schema, k->child_table);
         if (k->on_delete != DR_SQL_RESTRICT && strcmp(child, last) != 0) {
             surplus -= k->is_self ? 1 : count_opened(r, "EXPLAIN DELETE FROM", child);
             last = child;
         }
     }
-    r->rc = r->rc == DR_READONLY ? DR_DENIED : r->rc;
+    r->x.rc = r->x.rc == DR_READONLY ? DR_DENIED : r->x.rc;
     t->has_hidden_cascade = !sql_table_forgive(r) && surplus > 0;
 }
 
@@ -145,7 +145,7 @@ static void take_readable(struct sql_reading *r, const struct dr_value *v)
 bool sql_table_is_readable(struct sql_reading *r, const char *schema, const char *name)
 {
     sql_table_ask_about(r, r->sql->table, schema, name, NULL);
-    dr_sqldb_catalog_drop_missing(r->db, r->sql->table); /* one would fail the query for all */
+    dr_sqldb_catalog_drop_missing(r->x.db, r->sql->table); /* one would fail the query for all */
     r->is_readable = false;
     sql_table_ask_about(r, "SELECT count(*) FROM (SELECT * FROM ?.? LIMIT 0) t", schema, name,
                         take_readable);
@@ -161,10 +161,10 @@ void sql_table_read_storage(struct sql_reading *r)
         sql_table_ask(r, r->sql->publication, take_publication);
     }
     /* The catalog omits columns that the login may not read, and so would the archive. */
-    if (t->dialect == DR_SQL_MARIADB && r->rc == DR_OK) {
+    if (t->dialect == DR_SQL_MARIADB && r->x.rc == DR_OK) {
         t->has_unreadable_column = !sql_table_is_readable(r, t->schema, t->name);
     }
-    if (may_derive_times(t) && dr_sqldb_info(r->db)->zone[0] != '\0') {
+    if (may_derive_times(t) && dr_sqldb_info(r->x.db)->zone[0] != '\0') {
         sql_table_ask(r, mariadb_zoned_index_sql, take_zoned_index);
     }
     if (t->may_miss_children) {
@@ -174,7 +174,7 @@ void sql_table_read_storage(struct sql_reading *r)
 
 static void take_privileges(struct sql_reading *r, const struct dr_value *v)
 {
-    const struct dr_sqldb_info *info = dr_sqldb_info(r->db);
+    const struct dr_sqldb_info *info = dr_sqldb_info(r->x.db);
     r->table->privileges = (struct dr_sql_privileges){
         .login = sql_table_text(r, &v[0]),
         .may_miss_triggers =
@@ -187,10 +187,10 @@ static void take_privileges(struct sql_reading *r, const struct dr_value *v)
 static bool may_run(struct sql_reading *r, const char *before, const char *after)
 {
     bool may = false;
-    if (r->rc == DR_OK) {
-        r->rc = dr_sqldb_may_prepare(
-            r->db, dr_arena_printf(r->table->arena, "%s %s %s", before, r->table->quoted, after),
-            &may, r->err);
+    if (r->x.rc == DR_OK) {
+        r->x.rc = dr_sqldb_may_prepare(
+            r->x.db, dr_arena_printf(r->table->arena, "%s %s %s", before, r->table->quoted, after),
+            &may, r->x.err);
     }
     return may;
 }
@@ -210,7 +210,7 @@ void sql_table_read_privileges(struct sql_reading *r)
                         t->column[i].quoted);
         }
     }
-    const char *set = sql_table_keep(r, &values);
+    const char *set = dr_sql_keep(&r->x, &values);
     const bool may_both = may_run(r, "REPLACE INTO", set); /* it needs INSERT and DELETE */
     t->privileges.may_insert = may_both || may_run(r, "INSERT INTO", set);
     t->privileges.may_delete = may_both || may_run(r, "DELETE FROM", "WHERE FALSE");

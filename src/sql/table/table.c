@@ -41,59 +41,55 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
     if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
-        r->needs_fresh = true;
+        r->x.is_remembered = false;
         sql_table_ask(r, r->sql->table, take_table);
-        r->needs_fresh = false;
+        r->x.is_remembered = true;
     }
     bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;
     bool has_rows = !t->is_view && (!t->is_special || is_virtual);
-    if (r->rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
-        r->rc = dr_fail(r->err, DR_NOT_FOUND, "there is no table %s.%s", t->schema, t->name);
+    if (r->x.rc == DR_OK && (t->listed_name == NULL || (needs_rows && !has_rows))) {
+        r->x.rc = dr_fail(r->x.err, DR_NOT_FOUND, "there is no table %s.%s", t->schema, t->name);
     }
     sql_table_read_columns(r);
-    for (size_t i = 0; r->rc == DR_OK && has_rows && i < sizeof steps / sizeof steps[0]; i++) {
+    for (size_t i = 0; r->x.rc == DR_OK && has_rows && i < sizeof steps / sizeof steps[0]; i++) {
         if ((facts & steps[i].fact) == steps[i].fact) {
             steps[i].read(r);
         }
     }
 }
 
-static enum dr_code read_table(struct sql_reading *r, const char *schema, const char *name,
-                               unsigned facts, bool needs_rows, struct dr_sql_table **out)
+static enum dr_code read_table(struct dr_sqldb *db, const char *schema, const char *name,
+                               unsigned facts, bool needs_rows, struct dr_sql_table **out,
+                               struct dr_err *err)
 {
     struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     struct dr_sql_table *t = dr_arena_alloc(a, sizeof *t);
     *t = (struct dr_sql_table){.arena = a,
-                               .dialect = dr_sqldb_info(r->db)->dialect,
+                               .dialect = dr_sqldb_info(db)->dialect,
                                .schema = dr_arena_strdup(a, schema),
                                .name = dr_arena_strdup(a, name),
                                .rows_estimate = -1};
-    r->table = t;
-    r->sql = sql_table_catalog(t->dialect);
-    t->quoted = sql_table_quote(r, schema, name);
+    struct sql_reading r = sql_table_reading(db, t, err);
+    t->quoted = dr_sql_table_name(&r.x, schema, name);
     dr_sqldb_catalog_begin();
-    read_facts(r, facts, needs_rows);
+    read_facts(&r, facts, needs_rows);
     dr_sqldb_catalog_end();
-    if (r->rc != DR_OK) {
-        dr_arena_destroy(a);
-        return r->rc;
-    }
-    *out = t;
-    return DR_OK;
+    dr_sql_script_fini(&r.x);
+    *out = dr_sql_ok(&r.x) ? t : NULL;
+    dr_arena_destroy(*out == NULL ? a : NULL);
+    return r.x.rc;
 }
 
 enum dr_code dr_sql_table_read(struct dr_sqldb *db, const char *schema, const char *name,
                                unsigned facts, struct dr_sql_table **out, struct dr_err *err)
 {
-    *out = NULL;
-    return read_table(&(struct sql_reading){.db = db, .err = err}, schema, name, facts, false, out);
+    return read_table(db, schema, name, facts, false, out, err);
 }
 
 enum dr_code dr_sql_table_describe(struct dr_sqldb *db, const char *schema, const char *name,
                                    struct dr_sql_table **out, struct dr_err *err)
 {
-    *out = NULL;
-    return read_table(&(struct sql_reading){.db = db, .err = err}, schema, name, 0, true, out);
+    return read_table(db, schema, name, 0, true, out, err);
 }
 
 void dr_sql_table_destroy(struct dr_sql_table *t)

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Shared by the files that read a description.
- *
- * The first failure of a reading sticks in it, be it of a query or an allocation, and later queries
- * do nothing. */
+/* Shared by the files that read a description. */
 #pragma once
 
+#include "sql/db/script.h"
 #include "sql/table/table.h"
 
 /* Queries of the catalog, NULL where there is nothing to ask. Their parameters are the schema and
@@ -15,14 +13,12 @@ struct sql_catalog {
 };
 
 struct sql_reading {
-    struct dr_sqldb *db;
+    struct dr_sql_script x; /* in the table's arena */
     const struct sql_catalog *sql;
     struct dr_sql_table *table;
-    enum dr_code rc;
-    struct dr_err *err;
+
     size_t room, inner_room[4]; /* of the arrays that the running query fills */
     bool has_publications, has_shard_ledger, is_readable;
-    bool needs_fresh;      /* a remembered answer will not do */
     int64_t tables_opened; /* by this session of MariaDB, so far */
 };
 
@@ -30,16 +26,15 @@ struct sql_reading {
 typedef void (*sql_take_fn)(struct sql_reading *r, const struct dr_value *v);
 
 /* ---- reading.c ---- */
-const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect);
+/* End it with dr_sql_script_fini. */
+struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t,
+                                     struct dr_err *err);
 void sql_table_ask(struct sql_reading *r, const char *sql, sql_take_fn take);
 void sql_table_ask_about(struct sql_reading *r, const char *sql, const char *schema,
                          const char *name, sql_take_fn take);
 /* Forgets the failure, and returns true, if it is about a missing table or privilege. */
 bool sql_table_forgive(struct sql_reading *r);
-/* These copy into the table's arena. */
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v); /* NULL for NULL */
-const char *sql_table_keep(struct sql_reading *r, struct dr_str *text);      /* releases `text` */
-const char *sql_table_quote(struct sql_reading *r, const char *schema, const char *name);
 static inline bool sql_table_is_true(const struct dr_value *v)
 {
     return v->type == DR_V_INT && v->i != 0;

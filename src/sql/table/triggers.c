@@ -60,7 +60,7 @@ static void add_name(struct sql_reading *r, const char **list, const char *name)
 {
     struct dr_str text = {0};
     dr_str_addf(&text, "%s%s%s", *list == NULL ? "" : *list, *list == NULL ? "" : ", ", name);
-    *list = sql_table_keep(r, &text);
+    *list = dr_sql_keep(&r->x, &text);
 }
 
 static bool is_ours(const char *name)

@@ -10,10 +10,10 @@ enum { COPY_TARGET, COPY_HELD, COPY_LINK };
 static const char *set_name(const struct family_model *m, const struct family_table *t,
                             enum set set)
 {
-    const char *schema = m->db->sql->temp_schema;
-    return family_text(m->db, "%s.drover_set_%d_%zu",
-                       schema != NULL ? schema : family_quote(m->db, m->database), (int)set,
-                       t->number);
+    const char *schema = m->db->x.syntax->temp_schema;
+    return dr_sql_format(&m->db->x, "%s.drover_set_%d_%zu",
+                         schema != NULL ? schema : dr_sql_name(&m->db->x, m->database), (int)set,
+                         t->number);
 }
 
 const char *family_census_chosen(const struct family_model *m, const struct family_table *t)
@@ -36,33 +36,34 @@ static uint64_t create_set(const struct family_model *m, struct family_table *t,
         dr_str_addf(&columns, "%s%s AS %s", i > 0 ? ", " : "", name, name);
     }
     if ((t->sets_made & 1U << set) != 0) {
-        family_exec(db, "DROP %sTABLE %s", db->sql->engine == DR_SQL_MARIADB ? "TEMPORARY " : "",
+        dr_sql_exec(&db->x, "DROP %sTABLE %s", db->x.dialect == DR_SQL_MARIADB ? "TEMPORARY " : "",
                     set_name(m, t, set));
     }
     t->sets_made |= 1U << set;
-    const uint64_t count = family_exec(
-        db, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s", set_name(m, t, set),
-        db->sql->engine == DR_SQL_MARIADB ? "(drover_n BIGINT AUTO_INCREMENT PRIMARY KEY)" : "",
-        family_take(db, &columns), rows);
-    if (db->rc == DR_DENIED) {
+    dr_sql_exec(&db->x, "CREATE TEMPORARY TABLE %s %s AS SELECT %s FROM %s", set_name(m, t, set),
+                db->x.dialect == DR_SQL_MARIADB ? "(drover_n BIGINT AUTO_INCREMENT PRIMARY KEY)"
+                                                : "",
+                dr_sql_keep(&db->x, &columns), rows);
+    if (db->x.rc == DR_DENIED) {
         dr_wrap(&db->err, "the user must be allowed to read %s and to create temporary tables",
                 t->shown);
     }
-    return count;
+    return db->x.count;
 }
 
 /* Adds `rows` to the set, which is made anew if `is_first`. Returns their number. */
 static uint64_t fill_set(const struct family_model *m, struct family_table *t, enum set set,
                          const char *rows, bool is_first)
 {
-    if (is_first && m->db->sql->engine != DR_SQL_SQLITE) {
+    if (is_first && m->db->x.dialect != DR_SQL_SQLITE) {
         return create_set(m, t, set, rows);
     }
     if (is_first) {
-        (void)create_set(m, t, set, family_text(m->db, "%s LIMIT 0", t->quoted));
+        (void)create_set(m, t, set, dr_sql_format(&m->db->x, "%s LIMIT 0", t->quoted));
     }
-    return family_exec(m->db, "INSERT INTO %s (%s) SELECT %s FROM %s", set_name(m, t, set),
-                       t->handle.text, t->handle.text, rows);
+    dr_sql_exec(&m->db->x, "INSERT INTO %s (%s) SELECT %s FROM %s", set_name(m, t, set),
+                t->handle.text, t->handle.text, rows);
+    return m->db->x.count;
 }
 
 uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
@@ -80,10 +81,11 @@ static const char *second_name(const struct family_model *m, const struct family
     if (!db->names_temporary_once) {
         return set_name(m, t, set);
     }
-    const char *copy = family_text(db, "%s.drover_copy_%zu", family_quote(db, m->database), number);
-    family_exec(db, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
-    family_exec(db, "CREATE TEMPORARY TABLE %s (PRIMARY KEY (drover_n)) AS SELECT * FROM %s", copy,
-                set_name(m, t, set));
+    const char *copy =
+        dr_sql_format(&db->x, "%s.drover_copy_%zu", dr_sql_name(&db->x, m->database), number);
+    dr_sql_exec(&db->x, "DROP TEMPORARY TABLE IF EXISTS %s", copy);
+    dr_sql_exec(&db->x, "CREATE TEMPORARY TABLE %s (PRIMARY KEY (drover_n)) AS SELECT * FROM %s",
+                copy, set_name(m, t, set));
     return copy;
 }
 
@@ -100,9 +102,9 @@ static const char *has_match(struct family_db *db, const struct family_columns *
         dr_str_addf(&match, "%sdrover_%zu %s %s", i > 0 ? " AND " : "", i, is_period ? "&&" : "=",
                     own->at[i]->quoted);
     }
-    return family_text(db, "EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE %s%s)",
-                       theirs->text, source, family_take(db, &names), family_take(db, &match),
-                       when);
+    return dr_sql_format(&db->x, "EXISTS (SELECT FROM (SELECT %s FROM %s) s(%s) WHERE %s%s)",
+                         theirs->text, source, dr_sql_keep(&db->x, &names),
+                         dr_sql_keep(&db->x, &match), when);
 }
 
 const char *family_is_in(struct family_db *db, const struct family_columns *own,
@@ -110,7 +112,8 @@ const char *family_is_in(struct family_db *db, const struct family_columns *own,
 {
     return own->has_period || theirs->has_period
                ? has_match(db, own, theirs, source, "")
-               : family_text(db, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text, source);
+               : dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", own->text, theirs->text,
+                               source);
 }
 
 /* The opposite of family_is_in and `when`. PostgreSQL makes an anti-join only of NOT EXISTS. */
@@ -118,10 +121,9 @@ static const char *is_not_in(struct family_db *db, const struct family_columns *
                              const struct family_columns *theirs, const char *source,
                              const char *when)
 {
-    return db->sql->engine == DR_SQL_POSTGRES
-               ? family_text(db, "NOT %s", has_match(db, own, theirs, source, when))
-               : family_text(db, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
-                             family_is_in(db, own, theirs, source), when);
+    return db->x.is_pg ? dr_sql_format(&db->x, "NOT %s", has_match(db, own, theirs, source, when))
+                       : dr_sql_format(&db->x, "CASE WHEN %s%s THEN 0 ELSE 1 END = 1",
+                                       family_is_in(db, own, theirs, source), when);
 }
 
 /* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
@@ -134,10 +136,10 @@ static uint64_t extend(const struct family_model *m, struct family_table *t, enu
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
-    const char *rows = family_text(db, "%s WHERE %s AND %s", source, condition, is_new);
+    const char *rows = dr_sql_format(&db->x, "%s WHERE %s AND %s", source, condition, is_new);
     const uint64_t added = fill_set(m, t, set, rows, *size == 0);
-    if (added > *size && db->sql->engine == DR_SQL_POSTGRES) {
-        family_exec(db, "ANALYZE %s", name);
+    if (added > *size && db->x.is_pg) {
+        dr_sql_exec(&db->x, "ANALYZE %s", name);
     }
     *size += added;
     return added;
@@ -149,7 +151,8 @@ static const char *is_reached(const struct family_model *m, const struct family_
 {
     const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
                                          : set_name(m, l->parent, REACHED);
-    return family_text(m->db, "%s%s", family_is_in(m->db, &l->from, &l->to, parents), l->when);
+    return dr_sql_format(&m->db->x, "%s%s", family_is_in(m->db, &l->from, &l->to, parents),
+                         l->when);
 }
 
 /* Calls `grow` for each table that has children, parents first if `is_down`. The tables of a
@@ -188,7 +191,7 @@ static uint64_t grow_reached(struct family_model *m, struct family_table *t)
         struct family_rows parents = {.table = t};
         family_rows_read(
             m->db, &parents,
-            family_text(m->db, "SELECT %s FROM %s", t->handle.text, set_name(m, t, REACHED)));
+            dr_sql_format(&m->db->x, "SELECT %s FROM %s", t->handle.text, set_name(m, t, REACHED)));
         family_probe(m->db, &parents);
     }
     return t->rows - before;
@@ -225,8 +228,8 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
             (l->action != FAMILY_KEEP && (l->action != FAMILY_DELETE || c->held == 0))) {
             continue;
         }
-        const char *staying = family_text(
-            db, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
+        const char *staying = dr_sql_format(
+            &db->x, "%s WHERE %s AND %s", c->quoted, is_reached(m, l, t),
             l->action == FAMILY_KEEP
                 ? "1 = 1"
                 : family_is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
@@ -260,8 +263,9 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
                             const char *condition)
 {
     condition = family_unheld(db, t, condition);
-    return t->restorable.sql == NULL ? condition
-                                     : family_text(db, "(%s) AND %s", condition, t->restorable.sql);
+    return t->restorable.sql == NULL
+               ? condition
+               : dr_sql_format(&db->x, "(%s) AND %s", condition, t->restorable.sql);
 }
 
 static void choose(struct family_model *m, struct family_table *t)
@@ -273,13 +277,13 @@ static void choose(struct family_model *m, struct family_table *t)
         return;
     }
     if (t->key.count == 0 || m->is_whole) {
-        t->chosen = family_number(db, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
+        t->chosen = dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted, erasable);
     } else {
         extend(m, t, CHOSEN, t->quoted, erasable, &t->chosen);
     }
     if (t->restorable.sql != NULL) {
-        t->unrestorable = family_number(db, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s",
-                                        t->quoted, t->seed, t->restorable.sql);
+        t->unrestorable = dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE (%s) AND NOT %s",
+                                       t->quoted, t->seed, t->restorable.sql);
     }
     family_legal_count_seed(db, t);
     t->kept = t->unrestorable + t->under_hold;
@@ -290,7 +294,7 @@ void family_census_choose(struct family_model *m)
 {
     bool has_keep = false;
     if (family_is_connected(m->db)) {
-        m->db->rc = dr_sqldb_pin(m->db->server, &m->db->err);
+        m->db->x.rc = dr_sqldb_pin(m->db->server, &m->db->err);
     }
     family_enter_zone(m->db, m->zone);
     for (size_t i = 0; i < m->order_count; i++) {
@@ -314,8 +318,8 @@ static uint64_t count_children(const struct family_model *m, const struct family
 {
     return l->is_probed && l->child->rows == 0 && l->child->seed == NULL
                ? l->children
-               : family_number(m->db, "SELECT count(*) FROM %s WHERE %s AND %s", l->child->quoted,
-                               is_reached(m, l, NULL), stays);
+               : dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s AND %s",
+                              l->child->quoted, is_reached(m, l, NULL), stays);
 }
 
 static bool loses_references(const struct family_table *t)
@@ -331,7 +335,8 @@ static bool loses_references(const struct family_table *t)
 static const char *count_leaf(const struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
-    const char *stays = t->seed == NULL ? "1 = 1" : family_text(db, "(%s) IS NOT TRUE", t->seed);
+    const char *stays =
+        t->seed == NULL ? "1 = 1" : dr_sql_format(&db->x, "(%s) IS NOT TRUE", t->seed);
     size_t copy = COPY_LINK;
     t->rows = t->chosen - t->kept;
     for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
@@ -339,8 +344,8 @@ static const char *count_leaf(const struct family_model *m, struct family_table 
             l->rows = count_children(m, l, stays);
             t->rows += l->rows;
             const char *parents = second_name(m, l->parent, REACHED, copy++);
-            stays = family_text(db, "%s AND %s", stays,
-                                is_not_in(db, &l->from, &l->to, parents, l->when));
+            stays = dr_sql_format(&db->x, "%s AND %s", stays,
+                                  is_not_in(db, &l->from, &l->to, parents, l->when));
         }
     }
     return stays;
@@ -351,12 +356,13 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
     static const char query[] = "SELECT 1 FROM %s WHERE %s AND %s LIMIT 1";
     struct family_db *db = m->db;
     family_enter_zone(db, m->zone);
-    bool has_row = t->seed != NULL && family_number(db, query, t->quoted, t->seed, condition) > 0;
+    bool has_row =
+        t->seed != NULL && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
     family_leave_zone(db, m->zone);
     for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
          l = l->next_up) {
         has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&
-                  family_number(db, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
+                  dr_sql_count(&db->x, query, t->quoted, is_reached(m, l, NULL), condition) > 0;
     }
     return has_row;
 }

@@ -18,33 +18,35 @@ struct recording {
     bool is_stored; /* the rows become items of the frame */
 };
 
-static void record(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code record(void *arg, const struct dr_value *value, uint32_t count,
+                           struct dr_err *err)
 {
     const struct recording *what = arg;
     struct family_run *r = what->run;
     struct family_frame *f = &r->frame;
     if (count != what->layout->columns.count) {
-        family_fail(&r->db, DR_STALE, "the columns of %s have changed", what->table->shown);
-        return;
+        dr_sql_fail(&r->db.x, DR_STALE, "the columns of %s have changed", what->table->shown);
+        return DR_OK;
     }
     if (f->bytes > r->bytes_max && r->rows_max > 1) {
         r->stop = FAMILY_HEAVY; /* the transaction will be rolled back */
-        return;
+        return DR_OK;
     }
     family_witness_offer(r, what->table, what->layout, value);
     if (!what->is_stored) {
-        return;
+        return DR_OK;
     }
     if (what->layout->reset == NULL) {
         family_originals_note(r, what->table, value);
     }
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
-    const void *copy = dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
-    DR_ARRAY_GROW_IN(r->db.arena, f->item, f->item_count, f->item_room);
+    const void *copy = dr_arena_memdup(r->db.x.arena, r->encoded.data, r->encoded.len);
+    DR_ARRAY_GROW_IN(r->db.x.arena, f->item, f->item_count, f->item_room);
     f->item[f->item_count++] =
         (struct dr_archive_item){.key = "", .value = copy, .value_len = (uint32_t)r->encoded.len};
     f->bytes += r->encoded.len;
+    return DR_OK;
 }
 
 /* The changed tables are locked until the commit, so their definitions cannot change any more, and
@@ -67,10 +69,10 @@ void family_check_definitions(struct family_run *r)
         if (t->needs_check && is_stamp_round) {
             has_changed = family_table_stamp(db, t->schema, t->name) != t->stamp;
         } else if (t->needs_check && t->is_purged) {
-            db->rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
+            db->x.rc = dr_sql_table_has_new_child(db->server, t->described, &has_changed, &db->err);
         }
         if (has_changed) {
-            family_fail(db, DR_STALE, "the definition of %s has changed; it is read again",
+            dr_sql_fail(&db->x, DR_STALE, "the definition of %s has changed; it is read again",
                         t->shown);
         }
         t->needs_check = t->needs_check && is_stamp_round;
@@ -113,8 +115,9 @@ static struct recording recording_of(struct family_run *r, struct family_table *
 static uint64_t record_where(struct recording *what, const char *condition)
 {
     struct family_db *db = &what->run->db;
-    return family_query(db, record, what, "SELECT %s FROM %s WHERE %s%s", what->layout->reads,
-                        what->table->quoted, condition, db->sql->lock);
+    dr_sql_each(&db->x, record, what, "SELECT %s FROM %s WHERE %s%s", what->layout->reads,
+                what->table->quoted, condition, db->x.syntax->delete_lock);
+    return db->x.count;
 }
 
 /* Whether MariaDB's foreign keys must be off for a DELETE, so that nothing can cascade past the
@@ -129,9 +132,9 @@ static bool must_prevent_cascades(struct family_run *r, const struct family_tabl
         return false;
     }
     if (r->model->may_miss_links) {
-        family_exec(db, "SAVEPOINT trial");
-        family_exec(db, "DELETE FROM %s WHERE %s", t->quoted, condition);
-        family_exec(db, "ROLLBACK TO SAVEPOINT trial");
+        dr_sql_exec(&db->x, "SAVEPOINT trial");
+        dr_sql_exec(&db->x, "DELETE FROM %s WHERE %s", t->quoted, condition);
+        dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT trial");
     }
     return true;
 }
@@ -154,7 +157,7 @@ static uint64_t send_delete(struct family_db *db, const char *verb, const struct
                             const char *condition)
 {
     return family_change(db, t->described, DR_SQL_ON_DELETE,
-                         family_text(db, "%s FROM %s", verb, t->quoted), condition);
+                         dr_sql_format(&db->x, "%s FROM %s", verb, t->quoted), condition);
 }
 
 static void delete_recorded(struct family_db *db, const char *verb, const struct family_table *t,
@@ -162,9 +165,9 @@ static void delete_recorded(struct family_db *db, const char *verb, const struct
 {
     const uint64_t deleted = count > 0 ? send_delete(db, verb, t, condition) : 0;
     if (deleted != count) { /* more: the application has added one */
-        bool is_by_trigger = deleted < count && db->sql->engine != DR_SQL_MARIADB &&
+        bool is_by_trigger = deleted < count && db->x.dialect != DR_SQL_MARIADB &&
                              dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
-        family_fail(db, is_by_trigger ? DR_REFUSED : DR_BUSY,
+        dr_sql_fail(&db->x, is_by_trigger ? DR_REFUSED : DR_BUSY,
                     is_by_trigger ? "a trigger of %s changes which rows a DELETE removes"
                                   : "rows of %s changed while they were being archived",
                     t->shown);
@@ -179,7 +182,7 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     const bool is_unchecked = must_prevent_cascades(r, t, condition);
     const bool needs_setting = is_unchecked && db->unchecked_delete == NULL;
     const char *verb = is_unchecked && !needs_setting ? db->unchecked_delete : "DELETE";
-    family_set(db, needs_setting ? db->sql->checks_off : NULL);
+    family_set(db, needs_setting ? db->x.syntax->checks_off : NULL);
     /* Rows are archived in UTC. The condition is then asked twice, so it must have no LIMIT. */
     const bool is_zoned =
         dr_sql_table_zone_for(db->server, t->described, DR_SQL_ON_DELETE, condition) != NULL &&
@@ -187,14 +190,15 @@ uint64_t family_delete_where(struct family_run *r, struct family_table *t, const
     bool is_muted = can_skip_checks(r->model, t);
     family_set(db, is_muted ? "SET LOCAL session_replication_role = replica" : NULL);
     if (db->has_returning && !is_zoned) {
-        count = family_query(db, record, &what, "%s FROM %s WHERE %s RETURNING %s", verb, t->quoted,
-                             condition, what.layout->reads);
+        dr_sql_each(&db->x, record, &what, "%s FROM %s WHERE %s RETURNING %s", verb, t->quoted,
+                    condition, what.layout->reads);
+        count = db->x.count;
     } else {
         count = record_where(&what, condition);
         delete_recorded(db, verb, t, condition, count);
     }
     family_set(db, is_muted ? "SET LOCAL session_replication_role = DEFAULT" : NULL);
-    family_set(db, needs_setting ? db->sql->checks_on : NULL);
+    family_set(db, needs_setting ? db->x.syntax->checks_on : NULL);
     add_section(&what, count, false, NULL);
     return count;
 }
@@ -204,7 +208,7 @@ bool family_delete_if_few(struct family_run *r, struct family_table *t, const ch
 {
     struct recording what = recording_of(r, t);
     uint64_t count =
-        record_where(&what, family_text(&r->db, "%s LIMIT %" PRIu64, condition, rows_max + 1));
+        record_where(&what, dr_sql_format(&r->db.x, "%s LIMIT %" PRIu64, condition, rows_max + 1));
     if (count > rows_max) {
         return false;
     }
@@ -222,8 +226,9 @@ static const char *row_hash(struct family_db *db, const struct family_layout *la
         dr_str_addf(&text, ", IFNULL(SHA2(CAST(%s%s AS BINARY), 224), '')", c->read,
                     c->logical == DR_LOGICAL_FLOAT ? " * 1e0" : ""); /* all digits */
     }
-    return family_text(db, "CAST(CONV(LEFT(SHA2(CONCAT_WS(','%s), 224), 15), 16, 10) AS UNSIGNED)",
-                       family_take(db, &text));
+    return dr_sql_format(&db->x,
+                         "CAST(CONV(LEFT(SHA2(CONCAT_WS(','%s), 224), 15), 16, 10) AS UNSIGNED)",
+                         dr_sql_keep(&db->x, &text));
 }
 
 /* Nothing promises that a DELETE with LIMIT takes the rows that a SELECT with LIMIT has read. So it
@@ -237,26 +242,27 @@ static void delete_some_by_hash(struct family_run *r, struct family_table *t, co
     const char *hash = row_hash(db, what.layout);
     uint64_t sum = 0;
     family_rows_read(db, &rows,
-                     family_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 " FOR UPDATE",
-                                 hash, what.layout->reads, t->quoted, condition, rows_max));
+                     dr_sql_format(&db->x,
+                                   "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 " FOR UPDATE",
+                                   hash, what.layout->reads, t->quoted, condition, rows_max));
     for (size_t i = 0; i < rows.count; i++) {
         sum = (sum + (uint64_t)rows.at[i]->i) % HASH_SUM_MODULUS;
-        record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count);
+        (void)record(&what, rows.at[i] + 1, (uint32_t)what.layout->columns.count, NULL);
     }
-    family_exec(db, "SAVEPOINT some_rows");
-    family_exec(db, "SET @drover_sum = CAST(0 AS UNSIGNED)");
-    family_exec(
-        db,
+    dr_sql_exec(&db->x, "SAVEPOINT some_rows");
+    dr_sql_exec(&db->x, "SET @drover_sum = CAST(0 AS UNSIGNED)");
+    dr_sql_exec(
+        &db->x,
         "DELETE FROM %s WHERE (%s) AND IF(%s, (@drover_sum := (@drover_sum + %s) %% %" PRIu64
         ") >= 0, 0) LIMIT %zu",
         t->quoted, condition, condition, hash, HASH_SUM_MODULUS, rows.count);
-    if (family_number(db, "SELECT @drover_sum") != sum ||
+    if (dr_sql_count(&db->x, "SELECT @drover_sum") != sum ||
         dr_fault_pass("family.other_rows", &(struct dr_err){0}) != DR_OK) {
-        family_exec(db, "ROLLBACK TO SAVEPOINT some_rows");
+        dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT some_rows");
         for (size_t i = 0; i < rows.count; i++) {
             delete_recorded(db, "DELETE", t,
-                            family_text(db, "(%s) AND %s = %" PRId64 " LIMIT 1", condition, hash,
-                                        rows.at[i]->i),
+                            dr_sql_format(&db->x, "(%s) AND %s = %" PRId64 " LIMIT 1", condition,
+                                          hash, rows.at[i]->i),
                             1);
         }
     }
@@ -272,10 +278,10 @@ void family_delete_some(struct family_run *r, struct family_table *t, const char
     }
     family_delete_where(
         r, t,
-        family_text(&r->db,
-                    "(tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %" PRIu64
-                    ")",
-                    t->quoted, condition, rows_max));
+        dr_sql_format(&r->db.x,
+                      "(tableoid, ctid) IN (SELECT tableoid, ctid FROM %s WHERE %s LIMIT %" PRIu64
+                      ")",
+                      t->quoted, condition, rows_max));
 }
 
 /* PostgreSQL checks foreign keys at the end of a statement, so it gets one statement. MariaDB
@@ -289,7 +295,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
     uint64_t recorded = 0;
     uint64_t deleted = 0;
     const char *zone = NULL;
-    family_set(db, db->sql->checks_off);
+    family_set(db, db->x.syntax->checks_off);
     for (const struct family_rows *g = groups; g != NULL; g = g->next) {
         struct family_table *t = g->table;
         const char *condition = family_by_key(db, g);
@@ -297,7 +303,7 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
         uint64_t count = record_where(&what, condition);
         add_section(&what, count, recorded > 0, NULL);
         recorded += count;
-        if (db->sql->engine == DR_SQL_POSTGRES) {
+        if (db->x.is_pg) {
             zone =
                 zone != NULL ? zone : dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE);
             dr_str_addf(&deletes, "%s d%zu AS (DELETE FROM %s WHERE %s RETURNING 1)",
@@ -307,15 +313,15 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
             deleted += send_delete(db, "DELETE", t, condition);
         }
     }
-    if (db->sql->engine == DR_SQL_POSTGRES) {
+    if (db->x.is_pg) {
         family_enter_zone(db, zone);
-        deleted =
-            family_number(db, "%s SELECT 0%s", family_take(db, &deletes), family_take(db, &sum));
+        deleted = dr_sql_count(&db->x, "%s SELECT 0%s", dr_sql_keep(&db->x, &deletes),
+                               dr_sql_keep(&db->x, &sum));
         family_leave_zone(db, zone);
     }
-    family_set(db, db->sql->checks_on);
+    family_set(db, db->x.syntax->checks_on);
     if (deleted != recorded || deleted == 0) {
-        family_fail(db, DR_CONFLICT,
+        dr_sql_fail(&db->x, DR_CONFLICT,
                     "locked rows were not deleted; check for triggers that prevent it");
     }
 }
@@ -324,12 +330,12 @@ void family_delete_together(struct family_run *r, const struct family_rows *grou
 static void check_default(struct family_db *db, const struct family_link *l, const char *changed,
                           const char *condition)
 {
-    if (family_number(
-            db, "SELECT count(*) FROM %s WHERE %s AND (%s OR (%s) NOT IN (SELECT %s FROM %s))",
-            l->child->quoted, changed, condition, l->from.text, l->to.text,
-            l->parent->quoted) > 0) {
-        family_fail(
-            db, DR_CONFLICT,
+    if (dr_sql_count(&db->x,
+                     "SELECT count(*) FROM %s WHERE %s AND (%s OR (%s) NOT IN (SELECT %s FROM %s))",
+                     l->child->quoted, changed, condition, l->from.text, l->to.text,
+                     l->parent->quoted) > 0) {
+        dr_sql_fail(
+            &db->x, DR_CONFLICT,
             "the default of %s (%s) refers to a row of %s that is missing or is to be deleted",
             l->child->shown, l->reset.text, l->parent->shown);
     }
@@ -351,11 +357,12 @@ static void update(struct recording *what, const struct family_link *l, const ch
     }
     family_add_unstamped(l->child, &set);
     family_have(db, reset != NULL);
-    if (family_change(db, l->child->described, DR_SQL_ON_UPDATE,
-                      family_text(db, "UPDATE %s SET %s", l->child->quoted, family_take(db, &set)),
-                      condition) != count) {
-        family_fail(
-            db, DR_CONFLICT,
+    if (family_change(
+            db, l->child->described, DR_SQL_ON_UPDATE,
+            dr_sql_format(&db->x, "UPDATE %s SET %s", l->child->quoted, dr_sql_keep(&db->x, &set)),
+            condition) != count) {
+        dr_sql_fail(
+            &db->x, DR_CONFLICT,
             "locked rows of %s were not updated; check for triggers that prevent it, and for "
             "NULL in its key",
             l->child->shown);
@@ -375,16 +382,16 @@ bool family_reset(struct family_run *r, const struct family_link *l, const char 
         t->key.at[i]->slot = i;
     }
     family_rows_read(db, &rows,
-                     family_text(db, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s",
-                                 t->key.text, what.layout->reads, t->quoted, condition,
-                                 rows_max + 1, db->sql->lock));
+                     dr_sql_format(&db->x, "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s",
+                                   t->key.text, what.layout->reads, t->quoted, condition,
+                                   rows_max + 1, db->x.syntax->delete_lock));
     bool is_all = rows.count <= rows_max;
     rows = family_rows_slice(&rows, 0, rows_max);
     if (rows.count == 0 || !family_ok(db)) {
         return is_all;
     }
     for (size_t i = 0; i < rows.count; i++) {
-        record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count);
+        (void)record(&what, rows.at[i] + t->key.count, (uint32_t)what.layout->columns.count, NULL);
     }
     const char *changed = family_by_key(db, &rows);
     family_originals_read_reset(r, t, changed);

@@ -246,7 +246,7 @@ static void note_needs(struct family_run *r, const struct family_section *s,
 static void count_section(struct family_run *r, struct family_section *s, bool is_counted)
 {
     const struct dr_choice *c = choice_of(r);
-    const char *name = family_text(&r->db, "%s.%s", s->shape.schema, s->shape.table);
+    const char *name = dr_sql_format(&r->db.x, "%s.%s", s->shape.schema, s->shape.table);
     const uint64_t total = dr_json_get_count(c->counts, name) + s->count;
     for (size_t i = 0; c->is_partial && !c->aim.is_copy && i < s->count; i++) {
         note_needs(r, s, &s->row[i]);
@@ -366,7 +366,7 @@ static void leave_out_erased(struct family_run *r, uint64_t progress)
     struct family_chosen *c = &r->chosen;
     size_t known = SIZE_MAX;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_erasure_find_left_out(r->env, r->lease, &c->erased, &r->db.err);
+        r->db.x.rc = dr_erasure_find_left_out(r->env, r->lease, &c->erased, &r->db.err);
         r->restorer.restore.mentions = r->env->undo->restore.mentions;
     }
     while (family_ok(&r->db) && c->erased.frame_count > 0 && known != c->erased_parents.count) {
@@ -376,7 +376,7 @@ static void leave_out_erased(struct family_run *r, uint64_t progress)
         family_each_frame(r, spread_erased);
     }
     if (family_ok(&r->db)) {
-        r->db.rc = dr_erasure_count_left_out(r->env, r->lease, c->left_out, &r->db.err);
+        r->db.x.rc = dr_erasure_count_left_out(r->env, r->lease, c->left_out, &r->db.err);
     }
 }
 

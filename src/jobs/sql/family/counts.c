@@ -26,7 +26,7 @@ static bool grow(struct family_db *db, struct family_counts *c)
                                    .room = c->room == 0 ? SLOTS_FIRST : c->room * 2};
     larger.slot = dr_try_calloc(larger.room, sizeof *larger.slot);
     if (larger.slot == NULL) {
-        family_fail(db, DR_NOMEM, "out of memory; free memory and try again");
+        dr_sql_fail(&db->x, DR_NOMEM, "out of memory; free memory and try again");
         return false;
     }
     for (size_t i = 0; i < c->room; i++) {

@@ -38,8 +38,9 @@ static bool may_do_part(struct family_run *r)
 static struct family_rows lock_rows(struct family_run *r, struct family_table *t,
                                     const char *condition, uint64_t limit)
 {
-    return family_handles(&r->db, t, condition,
-                          family_text(&r->db, " LIMIT %" PRIu64 "%s", limit, r->db.sql->lock));
+    return family_handles(
+        &r->db, t, condition,
+        dr_sql_format(&r->db.x, " LIMIT %" PRIu64 "%s", limit, r->db.x.syntax->delete_lock));
 }
 
 /* InnoDB checks a new child against the parent's index entry, not its row. So a lock on the row
@@ -57,22 +58,22 @@ static void lock_index_entries(struct family_db *db, const struct family_link *l
         }
         dr_str_clear(buffer);
         family_add_in(db, &l->to, parents, &l->to, buffer);
-        family_number(db, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
-                      l->parent->quoted, family_quote(db, index->described->name),
-                      dr_str_text(buffer));
+        dr_sql_count(&db->x, "SELECT count(*) FROM %s FORCE INDEX (%s) WHERE %s FOR UPDATE",
+                     l->parent->quoted, dr_sql_name(&db->x, index->described->name),
+                     dr_str_text(buffer));
     }
 }
 
 const char *family_children_of(struct family_run *r, const struct family_link *l,
                                const struct family_rows *parents, struct dr_str *buffer)
 {
-    if (r->db.sql->engine == DR_SQL_MARIADB && l->is_declared) {
+    if (r->db.x.dialect == DR_SQL_MARIADB && l->is_declared) {
         lock_index_entries(&r->db, l, parents, buffer);
     }
     dr_str_clear(buffer);
     if (l->from.has_period) {
-        const char *source =
-            family_text(&r->db, "%s WHERE %s", l->parent->quoted, family_by_key(&r->db, parents));
+        const char *source = dr_sql_format(&r->db.x, "%s WHERE %s", l->parent->quoted,
+                                           family_by_key(&r->db, parents));
         dr_str_add(buffer, family_is_in(&r->db, &l->from, &l->to, source));
     } else {
         family_add_in(&r->db, &l->from, parents, &l->to, buffer);
@@ -97,8 +98,8 @@ void family_follow(struct family_run *r, const struct family_link *l, const char
         if (!family_reset(r, l, condition, room_of(r))) {
             stop(r, FAMILY_FULL);
         }
-    } else if (family_number(&r->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
-                             condition) > 0) {
+    } else if (dr_sql_count(&r->db.x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
+                            condition) > 0) {
         stop(r, FAMILY_HELD);
     }
 }
@@ -214,8 +215,8 @@ static void purge_closure(struct family_run *r, struct family_rows start)
             family_rows_slice(c.last, tries * (count + 1) % c.last->count, count > 0 ? count : 1);
         limit *= ++tries % TRIES_PER_LIMIT == 0 ? 2 : 1;
         if (limit > CYCLE_ROWS_MAX) {
-            family_fail(
-                &r->db, DR_REFUSED,
+            dr_sql_fail(
+                &r->db.x, DR_REFUSED,
                 "%s: too many rows refer to each other in one ring or chain; break it, then retry",
                 start.table->shown);
         }
@@ -249,8 +250,8 @@ void family_purge_rows(struct family_run *r, struct family_rows locked)
         return;
     }
     if (family_delete_where(r, part.table, family_by_key(&r->db, &part)) != part.count) {
-        family_fail(
-            &r->db, DR_CONFLICT,
+        dr_sql_fail(
+            &r->db.x, DR_CONFLICT,
             "locked rows of %s were not deleted; check for triggers that prevent it, and for "
             "NULL in its key",
             part.table->shown);
@@ -265,10 +266,10 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
 {
     struct family_db *db = &r->db;
     uint64_t room = room_of(r);
-    if (db->sql->engine == DR_SQL_MARIADB && db->has_returning && room > 0 &&
+    if (db->x.dialect == DR_SQL_MARIADB && db->has_returning && room > 0 &&
         dr_sql_table_zone(db->server, t->described, DR_SQL_ON_DELETE) == NULL) {
-        if (family_delete_where(r, t, family_text(db, "%s LIMIT %" PRIu64, condition, room)) ==
-            room) {
+        if (family_delete_where(
+                r, t, dr_sql_format(&db->x, "%s LIMIT %" PRIu64, condition, room)) == room) {
             stop(r, FAMILY_FULL);
         }
         return true;
@@ -279,15 +280,15 @@ static bool purge_leaves(struct family_run *r, struct family_table *t, const cha
         }
         return true;
     }
-    if (db->sql->engine == DR_SQL_SQLITE && !r->is_alone) {
+    if (db->x.dialect == DR_SQL_SQLITE && !r->is_alone) {
         if (!family_delete_if_few(r, t, condition, room)) {
             stop(r, FAMILY_FULL);
         }
         return true;
     }
     uint64_t count =
-        family_number(db, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s LIMIT %" PRIu64 ") s",
-                      t->quoted, condition, room + 1);
+        dr_sql_count(&db->x, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s LIMIT %" PRIu64 ") s",
+                     t->quoted, condition, room + 1);
     if (count > 0 && count <= room) {
         family_delete_where(r, t, condition);
     }

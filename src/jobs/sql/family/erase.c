@@ -64,9 +64,9 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
     family_enter_zone(db, r->model->zone);
     struct family_rows locked =
         family_handles(db, t,
-                       family_text(db, "%s AND (%s) IS TRUE", family_by_key(db, keys),
-                                   family_erasable(db, t, seed)),
-                       is_skipping ? " FOR UPDATE SKIP LOCKED" : db->sql->lock);
+                       dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, keys),
+                                     family_erasable(db, t, seed)),
+                       is_skipping ? " FOR UPDATE SKIP LOCKED" : db->x.syntax->delete_lock);
     family_leave_zone(db, r->model->zone);
     if (is_skipping && locked.count < keys->count && family_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
@@ -80,7 +80,7 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     r->is_alone = keys->count == 1;
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
      * back. */
-    r->is_hasty = r->db.sql->engine == DR_SQL_POSTGRES && !r->is_alone && !r->has_met_obstacle;
+    r->is_hasty = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
     if (keys->table->key.count == 0) {
         family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
         return;
@@ -89,8 +89,8 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     if (!r->state.is_sweeping) {
         locked = lock_roots(r, keys);
     }
-    family_set(&r->db, is_insisting(r) ? NULL : r->db.sql->brief_wait);
-    family_set(&r->db, r->db.sql->use_indexes);
+    family_set(&r->db, is_insisting(r) ? NULL : r->db.x.syntax->brief_wait);
+    family_set(&r->db, r->db.x.syntax->use_indexes);
     family_originals_read(r, &locked);
     family_set(&r->db, r->is_hasty ? "SET LOCAL statement_timeout = 500" : NULL);
     family_purge_rows(r, locked);
@@ -155,13 +155,13 @@ static void give_way(struct family_run *r, const struct family_rows *keys)
         is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
     family_rollback(db);
     family_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
-    family_set(db, db->sql->checks_on);
+    family_set(db, db->x.syntax->checks_on);
     if (r->stop == FAMILY_HEAVY) {
         r->bytes_per_row = r->bytes_max / clamp(clamp(r->frame.rows, r->rows_max) / 2, ROWS_MAX);
     } else if (roots > 1) {
         r->roots_max = clamp(roots / SHRINK_FACTOR, roots);
     } else if (r->stop == FAMILY_FULL && !is_locked) {
-        family_fail(db, DR_BRAKED, "no more rows may be erased");
+        dr_sql_fail(&db->x, DR_BRAKED, "no more rows may be erased");
     } else {
         r->state.needs_pass = r->state.needs_pass || is_locked;
         r->state.is_begun = false;
@@ -176,10 +176,10 @@ static void erase(struct family_run *r, const struct family_rows *keys,
                   struct dr_step_report *report)
 {
     struct family_db *db = &r->db;
-    family_set(db, db->sql->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
+    family_set(db, db->x.syntax->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
     family_journal_begin(r);
     if (keys->count == 0 || !family_ok(db)) {
-        family_fail(db, DR_CORRUPT, "the archive does not match the collected keys");
+        dr_sql_fail(&db->x, DR_CORRUPT, "the archive does not match the collected keys");
         return;
     }
     erase_families(r, keys);
@@ -190,7 +190,7 @@ static void erase(struct family_run *r, const struct family_rows *keys,
     }
     if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {
         commit(r, keys->count, report);
-    } else if (family_ok(db) || (db->rc == DR_BUSY && !r->state.is_begun)) {
+    } else if (family_ok(db) || (db->x.rc == DR_BUSY && !r->state.is_begun)) {
         give_way(r, keys);
     }
 }
@@ -251,7 +251,7 @@ static bool end_pass(struct family_run *r)
     r->rows_per_root = 0;
     if (!s->is_sweeping && ++s->pass > PATIENT_PASS) {
         save_state(r);
-        family_fail(&r->db, DR_BUSY, "the remaining rows are locked by other transactions");
+        dr_sql_fail(&r->db.x, DR_BUSY, "the remaining rows are locked by other transactions");
     }
     return false;
 }

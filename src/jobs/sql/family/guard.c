@@ -49,16 +49,17 @@ static void guard_table(const struct family_model *m, const json_t *job,
                                          .covers = covers,
                                          .arg = &(struct guarded){m, t}};
     if (t->described->has_unreadable_column && t->is_purged) {
-        family_fail(db, DR_DENIED, "the user must be allowed to read all columns of %s", t->shown);
+        dr_sql_fail(&db->x, DR_DENIED, "the user must be allowed to read all columns of %s",
+                    t->shown);
     }
     if (family_ok(db)) {
-        dr_sql_obstacles(t->described, db->arena, &obstacles);
+        dr_sql_obstacles(t->described, db->x.arena, &obstacles);
     }
     if (family_ok(db)) {
-        db->rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);
+        db->x.rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);
     }
     if (needs_key && t->key.count == 0) {
-        family_fail(db, DR_REFUSED,
+        dr_sql_fail(&db->x, DR_REFUSED,
                     "%s needs a primary key, or a unique index over columns that are NOT NULL",
                     t->shown);
     }
@@ -95,8 +96,8 @@ static void guard_reset(const struct family_model *m, const json_t *job,
 {
     guard_table(m, job, l->child, DR_SQL_ON_UPDATE, true);
     if (!family_can_reset(l)) {
-        family_fail(
-            m->db, DR_REFUSED,
+        dr_sql_fail(
+            &m->db->x, DR_REFUSED,
             "%s (%s) cannot be reset when a row of %s goes: it is NOT NULL or part of a key; "
             "give it another \"on_delete\" in \"relations\"",
             l->child->shown, l->reset.text, l->parent->shown);
@@ -112,8 +113,8 @@ static void guard_parent_index(struct family_db *db, const struct family_link *l
             return;
         }
     }
-    family_fail(
-        db, DR_REFUSED,
+    dr_sql_fail(
+        &db->x, DR_REFUSED,
         "%s refers to %s (%s), which has no usable index; create one, or use ALTER INDEX ... "
         "NOT IGNORED",
         l->child->shown, l->parent->shown, l->to.text);
@@ -124,12 +125,12 @@ static void guard_link(const struct family_model *m, const json_t *job, const st
     if (l->action == FAMILY_SET_NULL || l->action == FAMILY_SET_DEFAULT) {
         guard_reset(m, job, l);
     }
-    if (l->is_declared && m->db->sql->engine == DR_SQL_MARIADB) {
+    if (l->is_declared && m->db->x.dialect == DR_SQL_MARIADB) {
         guard_parent_index(m->db, l);
     }
     for (size_t i = 0; !l->is_declared && i < l->from.count; i++) {
         if (l->from.at[i]->is_number && !l->to.at[i]->is_number) {
-            family_fail(m->db, DR_INPUT, "%s.%s holds numbers, so it cannot refer to %s.%s",
+            dr_sql_fail(&m->db->x, DR_INPUT, "%s.%s holds numbers, so it cannot refer to %s.%s",
                         l->child->shown, l->from.at[i]->name, l->parent->shown, l->to.at[i]->name);
         }
     }
@@ -140,7 +141,7 @@ static void guard_zone(const struct family_model *m, const struct family_table *
 {
     for (size_t i = 0; i < t->handle.count; i++) {
         if (strcmp(t->handle.at[i]->described->base_type, "timestamp") == 0) {
-            family_fail(m->db, DR_REFUSED,
+            dr_sql_fail(&m->db->x, DR_REFUSED,
                         "%s has a TIMESTAMP in its key; write the expression in UTC and set "
                         "\"where_timezone\" to UTC",
                         t->shown);
@@ -156,8 +157,8 @@ void family_model_guard(const struct family_model *m, const json_t *job)
     for (size_t i = 0; i < m->table_count; i++) { /* no consent allows orphans */
         const struct family_table *t = m->table[i];
         if (t->links_up != NULL && t->described->may_hide_rows) {
-            family_fail(
-                m->db, DR_REFUSED,
+            dr_sql_fail(
+                &m->db->x, DR_REFUSED,
                 "row security may hide rows of %s that refer to %s; use a login with BYPASSRLS",
                 t->shown, t->links_up->parent->shown);
         }
@@ -166,7 +167,7 @@ void family_model_guard(const struct family_model *m, const json_t *job)
         const struct family_table *t = m->order[i];
         bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant);
         guard_table(m, job, t, events, needs_key);
-        if (m->db->sql->engine == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
+        if (m->db->x.dialect == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
             guard_zone(m, t);
         }
         for (const struct family_link *l = t->links; l != NULL; l = l->next) {
@@ -197,5 +198,5 @@ const char *family_model_shape(const struct family_model *m)
             hash = hash_columns(hash_columns(hash, &l->from), &l->to);
         }
     }
-    return family_text(m->db, "%016" PRIx64, hash);
+    return dr_sql_format(&m->db->x, "%016" PRIx64, hash);
 }

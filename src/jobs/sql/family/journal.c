@@ -60,7 +60,7 @@ static void load_state(struct family_run *r, json_t *stored)
         s->deleted = json_object();
         s->changed = json_object();
     } else if (json_unpack(stored, STATE_FORMAT, STATE_FIELDS(ADDRESS)) != 0) {
-        family_fail(&r->db, DR_CORRUPT, "the progress in the archive cannot be read");
+        dr_sql_fail(&r->db.x, DR_CORRUPT, "the progress in the archive cannot be read");
     }
 }
 
@@ -81,7 +81,7 @@ void family_segment_read(struct family_run *r, enum family_step step,
     dr_archive_read_close(*out);
     *out = NULL;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_archive_read_open(&place, &known, out, &r->db.err);
+        r->db.x.rc = dr_archive_read_open(&place, &known, out, &r->db.err);
     }
 }
 
@@ -89,7 +89,7 @@ static json_t *parse(struct family_db *db, const char *text, size_t bytes)
 {
     json_t *parsed = NULL;
     if (family_ok(db)) {
-        db->rc = dr_json_parse_upto("archive", text, bytes, bytes, &parsed, &db->err);
+        db->x.rc = dr_json_parse_upto("archive", text, bytes, bytes, &parsed, &db->err);
     }
     return parsed;
 }
@@ -100,11 +100,11 @@ struct family_entry family_journal_read(struct family_run *r, uint64_t n)
     struct family_entry e = {.number = n};
     if (family_ok(db) &&
         n >= dr_archive_frame_count(r->reader)) { /* appended since it was opened */
-        db->rc = r->writer == NULL ? DR_OK : dr_remote_flush(r->writer, &db->err);
+        db->x.rc = r->writer == NULL ? DR_OK : dr_remote_flush(r->writer, &db->err);
         family_segment_read(r, FAMILY_ERASE, &r->reader);
     }
     if (family_ok(db)) {
-        db->rc = dr_archive_read(r->reader, n, &e.item, &e.item_count, &db->err);
+        db->x.rc = dr_archive_read(r->reader, n, &e.item, &e.item_count, &db->err);
     }
     if (family_ok(db) && e.item_count > 0) {
         const char *text = dr_archive_schema(r->reader);
@@ -113,7 +113,7 @@ struct family_entry family_journal_read(struct family_run *r, uint64_t n)
         family_have(db, schema == NULL || json_object_update(e.manifest, schema) == 0);
     }
     if (!family_ok(db) || json_object_get(e.manifest, "after") == NULL) {
-        family_fail(db, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
+        dr_sql_fail(&db->x, DR_CORRUPT, "frame %" PRIu64 " of the archive has no manifest", n);
         json_decref(e.manifest);
         e = (struct family_entry){0};
     }
@@ -124,7 +124,7 @@ struct family_entry family_journal_try(struct family_run *r, uint64_t n)
 {
     bool was_ok = family_ok(&r->db);
     struct family_entry e = family_journal_read(r, n);
-    if (was_ok && r->db.rc == DR_CORRUPT) {
+    if (was_ok && r->db.x.rc == DR_CORRUPT) {
         (void)family_result(&r->db, NULL);
     }
     return e;
@@ -227,8 +227,8 @@ static void put_frame(struct family_run *r, json_t *twins)
     if (family_have(db, text != NULL && schema_text != NULL) && family_ok(db)) {
         item->key = text;
         item->key_len = (uint32_t)strlen(text);
-        db->rc = dr_archive_put(r->writer, schema_text, item,
-                                f->item_count == 0 ? 1 : f->item_count, &db->err);
+        db->x.rc = dr_archive_put(r->writer, schema_text, item,
+                                  f->item_count == 0 ? 1 : f->item_count, &db->err);
         item->key = "";
         item->key_len = 0;
         r->frame_count += family_ok(db);
@@ -281,17 +281,17 @@ void family_journal_commit(struct family_run *r)
     struct family_frame *f = &r->frame;
     family_witness_complete(r);
     if (family_ok(db)) {
-        db->rc = dr_fault_pass("family.changed", &db->err);
+        db->x.rc = dr_fault_pass("family.changed", &db->err);
     }
     dr_remote_set_wait(r->writer, DR_REMOTE_BRIEFLY); /* the rows are locked */
     put_frame(r, NULL);
     dr_remote_set_wait(r->writer, DR_REMOTE_PATIENTLY);
     if (family_ok(db)) {
-        db->rc = r->env->still_mine(r->env->arg, &db->err);
+        db->x.rc = r->env->still_mine(r->env->arg, &db->err);
     }
     family_commit(db);
     if (family_ok(db)) {
-        db->rc = dr_fault_pass("family.committed", &db->err);
+        db->x.rc = dr_fault_pass("family.committed", &db->err);
     }
     if (family_ok(db)) {
         note_committed(r, r->frame_count - 1, DR_ARCHIVE_CERTAIN, f->sections, f->item,
@@ -360,7 +360,7 @@ static void open_writer(struct family_run *r, enum dr_archive_damage damage)
 {
     const struct dr_archive_known known = known_of(r->lease);
     if (family_ok(&r->db)) {
-        r->db.rc = dr_archive_open(&r->env->archive, &known, damage, &r->writer, &r->db.err);
+        r->db.x.rc = dr_archive_open(&r->env->archive, &known, damage, &r->writer, &r->db.err);
     }
 }
 
@@ -411,7 +411,7 @@ static json_int_t read_history(struct family_run *r)
 {
     struct dr_store_identity now = {0};
     if (family_ok(&r->db)) {
-        r->db.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
+        r->db.x.rc = dr_store_identify(r->env->session.store, r->lease->node, &now, &r->db.err);
     }
     return (json_int_t)(dr_fnv1a(DR_FNV_START, now.history, strlen(now.history)) >> 1);
 }

@@ -26,8 +26,8 @@ static void enter_slice(struct family_model *m, struct family_table *t, uint64_t
     if (!family_ok(db) || (s->seed.len > 0 && s->loaded == n)) {
         return;
     }
-    db->rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
-                              : s->env->slice(s->env->arg, n, &text, &db->err);
+    db->x.rc = s->spool != NULL ? dr_spool_read(s->spool, n, &text, &db->err)
+                                : s->env->slice(s->env->arg, n, &text, &db->err);
     if (family_ok(db)) {
         dr_str_clear(&s->seed);
         dr_sql_add_where(&s->seed, text);
@@ -57,17 +57,17 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
     for (uint64_t n = m->slices.count; family_ok(db) && n-- > 0;) {
         enter_slice(m, t, n);
         char *rows = dr_asprintf("%s WHERE %s AND %s", t->quoted, t->seed, is_erasable);
-        t->chosen += set == NULL ? family_number(db, "SELECT count(*) FROM %s", rows)
+        t->chosen += set == NULL ? dr_sql_count(&db->x, "SELECT count(*) FROM %s", rows)
                                  : family_census_add(m, t, rows, n + 1 == m->slices.count);
         dr_free(rows);
         if (t->restorable.sql != NULL) {
-            t->unrestorable += family_number(db, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
-                                             t->quoted, t->seed, t->restorable.sql);
+            t->unrestorable += dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE %s AND NOT %s",
+                                            t->quoted, t->seed, t->restorable.sql);
         }
         family_legal_count_seed(db, t);
     }
-    if (set != NULL && db->sql->engine == DR_SQL_POSTGRES) {
-        family_exec(db, "ANALYZE %s", set);
+    if (set != NULL && db->x.is_pg) {
+        dr_sql_exec(&db->x, "ANALYZE %s", set);
     }
     t->kept = t->unrestorable + t->under_hold;
     t->chosen += t->kept;
@@ -115,11 +115,11 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
     struct dr_sql_selection s = {
         .other_tables = tables, .reset_columns = columns, .own_children = own};
     if (family_have(m->db, tables != NULL && columns != NULL && own != NULL) && family_ok(m->db)) {
-        m->db->rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
+        m->db->x.rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
     }
     if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
-        family_fail(
-            m->db, DR_REFUSED,
+        dr_sql_fail(
+            &m->db->x, DR_REFUSED,
             "a list of keys, or an expression whose keys must be fixed, cannot choose rows in "
             "tables that inherit; purge each of them under its own name");
     } else if (chosen != NULL && dr_sql_purge_of(request)->fixed.why != NULL) {
@@ -158,19 +158,20 @@ static void flush(struct collecting *c)
 {
     struct family_db *db = &c->run->db;
     if (family_ok(db) && c->count > 0) {
-        db->rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
+        db->x.rc = dr_archive_put(c->run->writer, NULL, c->item, c->count, &db->err);
     }
     c->count = 0;
-    dr_arena_reset(db->arena);
+    dr_arena_reset(db->x.arena);
 }
 
-static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code take_handle(void *arg, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
 {
     struct collecting *c = arg;
     struct family_run *r = c->run;
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
-    const void *copy = dr_arena_memdup(r->db.arena, r->encoded.data, r->encoded.len);
+    const void *copy = dr_arena_memdup(r->db.x.arena, r->encoded.data, r->encoded.len);
     c->item[c->count++] = (struct dr_archive_item){.key = c->position,
                                                    .value = copy,
                                                    .key_len = position_bytes(r),
@@ -178,6 +179,7 @@ static void take_handle(void *arg, const struct dr_value *value, uint32_t count)
     if (c->count == FAMILY_KEYS_PER_FRAME) {
         flush(c);
     }
+    return DR_OK;
 }
 
 static void write_slices(struct collecting *c, struct family_table *t)
@@ -188,16 +190,16 @@ static void write_slices(struct collecting *c, struct family_table *t)
     for (uint64_t n = 0; family_ok(db) && n < m->slices.count; n++) {
         enter_slice(m, t, n);
         dr_put_le(c->position + POSITION_BYTES, n, SLICE_BYTES);
-        const char *is_free = t->held == 0
-                                  ? ""
-                                  : family_text(db, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
-                                                t->key.text, family_census_chosen(m, t));
+        const char *is_free =
+            t->held == 0 ? ""
+                         : dr_sql_format(&db->x, " AND (%s) IN (SELECT %s FROM %s)", t->key.text,
+                                         t->key.text, family_census_chosen(m, t));
         if (t->key.count == 0) {
-            take_handle(c, NULL, 0);
+            (void)take_handle(c, NULL, 0, NULL);
         } else {
-            family_query(db, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
-                         t->handle.text, t->quoted, family_erasable(db, t, t->seed), is_free,
-                         t->key.text);
+            dr_sql_each(&db->x, take_handle, c, "SELECT %s FROM %s WHERE %s%s ORDER BY %s",
+                        t->handle.text, t->quoted, family_erasable(db, t, t->seed), is_free,
+                        t->key.text);
         }
         flush(c);
     }
@@ -218,11 +220,11 @@ static void write_keys(struct collecting *c)
         if (t->chosen > 0 && m->slices.count > 0) {
             write_slices(c, t);
         } else if (t->chosen > 0 && t->key.count == 0) {
-            take_handle(c, NULL, 0);
+            (void)take_handle(c, NULL, 0, NULL);
         } else if (t->chosen > 0) { /* in a chain, the newest rows have no children */
-            family_query(m->db, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s", t->handle.text,
-                         family_census_chosen(m, t), t->key.text,
-                         m->is_whole && t->is_cyclic ? " DESC" : "");
+            dr_sql_each(&m->db->x, take_handle, c, "SELECT %s FROM %s ORDER BY %s%s",
+                        t->handle.text, family_census_chosen(m, t), t->key.text,
+                        m->is_whole && t->is_cyclic ? " DESC" : "");
         }
         flush(c);
     }
@@ -238,11 +240,11 @@ void family_collect(struct family_run *r)
 {
     struct family_db *db = &r->db;
     const struct dr_archive_known known = {.context = r->lease->query};
-    db->rc = dr_archive_discard(&r->env->archive, &db->err);
+    db->x.rc = dr_archive_discard(&r->env->archive, &db->err);
     if (!family_ok(db)) {
         return;
     }
-    db->rc =
+    db->x.rc =
         dr_archive_open(&r->env->archive, &known, DR_ARCHIVE_REFUSE_DAMAGE, &r->writer, &db->err);
     family_slices_attach_stored(r);
     family_census_choose(r->model);
@@ -258,10 +260,10 @@ static bool read_frame(struct family_run *r, uint64_t n, uint32_t key_bytes)
     if (family_ok(&r->db) && (r->key == NULL || r->key_frame != n) &&
         n < dr_archive_frame_count(r->keys)) {
         r->key_frame = n;
-        r->db.rc = dr_archive_read(r->keys, n, &r->key, &r->key_count, &r->db.err);
+        r->db.x.rc = dr_archive_read(r->keys, n, &r->key, &r->key_count, &r->db.err);
     }
     if (!family_ok(&r->db) || r->key == NULL || r->key_count == 0 || r->key->key_len != key_bytes) {
-        family_fail(&r->db, DR_CORRUPT, "the file of collected keys is incomplete");
+        dr_sql_fail(&r->db.x, DR_CORRUPT, "the file of collected keys is incomplete");
         return false;
     }
     return true;
@@ -302,7 +304,7 @@ struct family_rows family_keys_next(struct family_run *r, uint64_t count_max)
          family_ok(db) && i < r->key_count && rows.count < count_max; i++) {
         uint32_t count = (uint32_t)rows.table->handle.count;
         struct dr_value *row = family_alloc(db, (size_t)count + 1, sizeof *row);
-        db->rc =
+        db->x.rc =
             dr_values_decode(r->key[i].value, r->key[i].value_len, row, count, &count, &db->err);
         family_rows_add(db, &rows, row);
     }
@@ -323,8 +325,8 @@ uint64_t family_keys_matching(struct family_run *r, const struct family_rows *ke
     const struct family_table *t = keys->table;
     const char *seed = r->step == FAMILY_ERASE ? family_erasable(&r->db, t, t->seed) : t->seed;
     family_enter_zone(&r->db, r->model->zone);
-    uint64_t count = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
-                                   t->quoted, family_by_key(&r->db, keys), seed);
+    uint64_t count = dr_sql_count(&r->db.x, "SELECT count(*) FROM %s WHERE %s AND (%s) IS TRUE",
+                                  t->quoted, family_by_key(&r->db, keys), seed);
     family_leave_zone(&r->db, r->model->zone);
     return count;
 }

@@ -59,7 +59,7 @@ static void fill(struct family_model *m, struct family_table *t, const struct fa
         family_columns_add(db, &layout->columns, part.column[k].is_archived ? &t->column[k] : NULL);
     }
     dr_sql_table_add_reads(&part, &reads);
-    layout->reads = family_take(db, &reads);
+    layout->reads = dr_sql_keep(&db->x, &reads);
     layout->entry = dr_sql_table_json(&part);
     dr_json_push(&m->entries, layout->entry);
     if (family_have(db, m->entries != NULL) && reset != NULL && part.key.count == 0 &&
@@ -78,12 +78,12 @@ const struct family_layout *family_layout_of(struct family_model *m, struct fami
         layout = layout->next;
     }
     if (layout == NULL) {
-        struct dr_arena *scratch = db->arena;
-        db->arena = m->arena;
+        struct dr_arena *scratch = db->x.arena;
+        db->x.arena = m->arena;
         layout = family_alloc(db, 1, sizeof *layout);
         *layout = (struct family_layout){.reset = reset, .is_whole = is_whole, .next = t->layouts};
         fill(m, t, reset, is_whole, layout);
-        db->arena = scratch;
+        db->x.arena = scratch;
         t->layouts = family_ok(db) ? layout : t->layouts;
     }
     return family_ok(db) ? layout : &none;

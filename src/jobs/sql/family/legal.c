@@ -21,28 +21,30 @@ void family_legal_read(struct family_model *m, struct family_table *t)
     if (!dr_legal_has_holds(db->holds) || events_of(t) == 0 || !family_is_connected(db)) {
         return;
     }
-    db->rc = dr_sql_legal_read(db->server, db->holds, t->described, m->arena, &t->legal, &db->err);
+    db->x.rc =
+        dr_sql_legal_read(db->server, db->holds, t->described, m->arena, &t->legal, &db->err);
     if (t->legal.refusal != NULL) {
-        family_fail(db, DR_REFUSED, "%s: %s", t->shown, t->legal.refusal);
+        dr_sql_fail(&db->x, DR_REFUSED, "%s: %s", t->shown, t->legal.refusal);
     }
     if (family_ok(db)) {
-        db->rc = dr_sql_legal_watch(db->server, &t->legal, t->described, events_of(t), &db->err);
+        db->x.rc = dr_sql_legal_watch(db->server, &t->legal, t->described, events_of(t), &db->err);
     }
     m->has_holds = m->has_holds || t->legal.held != NULL;
 }
 
 const char *family_unheld(struct family_db *db, const struct family_table *t, const char *condition)
 {
-    return t->legal.held == NULL ? condition
-                                 : family_text(db, "(%s) AND NOT %s", condition, t->legal.held);
+    return t->legal.held == NULL
+               ? condition
+               : dr_sql_format(&db->x, "(%s) AND NOT %s", condition, t->legal.held);
 }
 
 void family_legal_count_seed(struct family_db *db, struct family_table *t)
 {
     if (t->legal.held != NULL) {
-        t->under_hold += family_number(db, "SELECT count(*) FROM %s WHERE (%s) AND %s AND %s",
-                                       t->quoted, t->seed, t->legal.held,
-                                       t->restorable.sql != NULL ? t->restorable.sql : "1 = 1");
+        t->under_hold += dr_sql_count(&db->x, "SELECT count(*) FROM %s WHERE (%s) AND %s AND %s",
+                                      t->quoted, t->seed, t->legal.held,
+                                      t->restorable.sql != NULL ? t->restorable.sql : "1 = 1");
     }
 }
 

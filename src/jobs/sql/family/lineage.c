@@ -126,7 +126,8 @@ void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *
     for (size_t i = 0; family_ok(x->db) && i < json_array_size(links); i++) {
         json_t *end = json_object_get(json_array_get(links, i), "parent");
         const char *table = dr_json_get_text(end, "table");
-        const char *qualified = family_text(x->db, "%s.%s", dr_json_get_text(end, "schema"), table);
+        const char *qualified =
+            dr_sql_format(&x->db->x, "%s.%s", dr_json_get_text(end, "schema"), table);
         if (json_object_get(archived, table) == NULL &&
             json_object_get(archived, qualified) == NULL && has_columns_of(x, end, *shape)) {
             family_have(x->db,
@@ -152,7 +153,7 @@ static bool meets_when(struct family_db *db, const struct family_section *s, con
         const struct dr_value text = {.type = DR_V_TEXT,
                                       .data = json_string_value(wanted),
                                       .len = json_string_length(wanted)};
-        bool is_caseless = db->sql->engine == DR_SQL_MARIADB;
+        bool is_caseless = db->x.dialect == DR_SQL_MARIADB;
         uint32_t at = family_shape_find(db, &s->shape, name);
         if (at == s->shape.column_count ||
             hash_value(0, &value[at], is_caseless) != hash_value(0, &text, is_caseless)) {
@@ -230,8 +231,8 @@ static bool has_parent(struct family_restorer *x, const struct dr_sql_place *par
         dr_sql_table_add_literal(parent->table, parent->column[k], &value[ref->columns.at[k]],
                                  &condition);
     }
-    is_found = family_number(x->db, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
-                             dr_str_text(&condition)) > 0;
+    is_found = dr_sql_count(&x->db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1", parent->table->quoted,
+                            dr_str_text(&condition)) > 0;
     return is_found;
 }
 
@@ -258,7 +259,7 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
         if (!is_placed) {
             struct dr_sql_shape shape = shape_of_parent(db, ref->link);
             shape.schema = x->schema != NULL ? x->schema : shape.schema;
-            family_exec(db, "SAVEPOINT parents");
+            dr_sql_exec(&db->x, "SAVEPOINT parents");
             parent = family_place(x, &shape);
             is_placed = true;
         }
@@ -267,9 +268,9 @@ static void find_parents_of(struct family_restorer *x, const struct family_secti
             family_counts_set(db, is_there ? &x->present : &x->missing, hash, 1);
         }
     }
-    if (is_placed && (db->rc == DR_DENIED || family_is_refusal(db))) {
+    if (is_placed && (db->x.rc == DR_DENIED || family_is_refusal(db))) {
         (void)family_result(db, NULL);
-        family_exec(db, "ROLLBACK TO SAVEPOINT parents");
+        dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT parents");
     }
     family_set(db, is_placed ? "RELEASE SAVEPOINT parents" : NULL);
 }
@@ -304,8 +305,9 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
             return true;
         }
         if (fate == FAMILY_LOST_UNCHOSEN) {
-            reason = family_text(x->db, "its parent in %s is still deleted; restore that row too",
-                                 dr_json_get_text(json_object_get(ref->link, "parent"), "table"));
+            reason =
+                dr_sql_format(&x->db->x, "its parent in %s is still deleted; restore that row too",
+                              dr_json_get_text(json_object_get(ref->link, "parent"), "table"));
         } else if (fate != 0) {
             reason = "its parent was not put back";
         } else if (hash != 0 && x->is_root_damaged && dr_json_get_flag(ref->link, "purged")) {

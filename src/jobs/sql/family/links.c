@@ -51,7 +51,7 @@ static json_t *foreign_key_json(const struct family_model *m, const struct famil
     return json_pack("{s:o, s:o, s:b, s:b, s:b, s:b}", "child",
                      end_json(child->schema, child->name, key_names(k, k->child_column)), "parent",
                      end_json(k->parent_schema, k->parent_table, to), "enforced",
-                     m->db->sql->engine != DR_SQL_SQLITE, "purged", may_be_purged(m, parent),
+                     m->db->x.dialect != DR_SQL_SQLITE, "purged", may_be_purged(m, parent),
                      "ignores_case", is_caseless, "resets",
                      k->on_delete == DR_SQL_SET_NULL || k->on_delete == DR_SQL_SET_DEFAULT);
 }
@@ -69,7 +69,8 @@ static json_t *relation_end(struct family_model *m, const char *table, const jso
         dr_json_push(&columns, json_string(t->key.at[i]->name));
     }
     if (dot != NULL) {
-        return end_json(family_text(m->db, "%.*s", (int)(dot - table), table), dot + 1, columns);
+        return end_json(dr_sql_format(&m->db->x, "%.*s", (int)(dot - table), table), dot + 1,
+                        columns);
     }
     return t != NULL ? end_json(t->schema, t->name, columns)
                      : end_json(m->database, table, columns);

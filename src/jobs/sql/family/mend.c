@@ -27,7 +27,7 @@ static struct dr_sql_columns parse_positions(struct family_db *db, const json_t 
     for (; c.at != NULL && c.count < json_array_size(list); c.count++) {
         c.at[c.count] = (uint32_t)json_integer_value(json_array_get(list, c.count));
         if (c.at[c.count] >= upto) {
-            family_fail(db, DR_CORRUPT, "a frame of the archive names a column that it lacks");
+            dr_sql_fail(&db->x, DR_CORRUPT, "a frame of the archive names a column that it lacks");
         }
     }
     return c;
@@ -42,13 +42,14 @@ static void decode(struct family_db *db, const json_t *encoded, const struct dr_
     if (!family_ok(db) || at->count == 0) {
         return;
     }
-    db->rc = dr_value_from_json(encoded, db->arena, &bytes, &db->err);
+    db->x.rc = dr_value_from_json(encoded, db->x.arena, &bytes, &db->err);
     if (family_ok(db)) {
         dr_sql_row_decode(&(struct dr_sql_shape){.column_count = at->count}, bytes.data, bytes.len,
-                          db->arena, &row);
+                          db->x.arena, &row);
     }
     if (row.value == NULL) {
-        family_fail(db, DR_CORRUPT, "the original values in a frame of the archive cannot be read");
+        dr_sql_fail(&db->x, DR_CORRUPT,
+                    "the original values in a frame of the archive cannot be read");
     }
     for (uint32_t k = 0; row.value != NULL && k < at->count; k++) {
         whole[at->at[k]] = row.value[k];
@@ -80,10 +81,10 @@ void family_call_loader(struct family_restorer *x, struct dr_sql_part *part, siz
     const struct dr_sql_load load = {.part = part,
                                      .part_count = count,
                                      .restore = &quiet,
-                                     .arena = x->db->arena,
+                                     .arena = x->db->x.arena,
                                      .waits_for_writers = true};
     if (count > 0 && family_is_connected(x->db)) {
-        x->db->rc = (is_mending ? dr_sql_mend : dr_sql_look)(x->loader, &load, &x->db->err);
+        x->db->x.rc = (is_mending ? dr_sql_mend : dr_sql_look)(x->loader, &load, &x->db->err);
     }
 }
 
@@ -96,7 +97,8 @@ static void read_patch(struct family_restorer *x, const json_t *group,
     const size_t count = json_array_size(rows);
     *p = (struct family_patch){.section.shown = dr_json_get_text(group, "shown"),
                                .is_one_to_one = dr_json_get_flag(group, "one_to_one")};
-    db->rc = dr_sql_shape_parse(json_object_get(group, "table"), db->arena, &p->whole, &db->err);
+    db->x.rc =
+        dr_sql_shape_parse(json_object_get(group, "table"), db->x.arena, &p->whole, &db->err);
     const uint32_t width = p->whole.column_count;
     const struct dr_sql_columns kept =
         parse_positions(db, json_object_get(group, "columns"), width);

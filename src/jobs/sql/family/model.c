@@ -22,7 +22,8 @@ struct family_table *family_model_table(struct family_model *m, const char *name
                                  : family_table_find(m, m->database, name);
     if (t == NULL && dot != NULL && family_ok(m->db)) {
         (void)json_object_set(m->qualified, name, json_true());
-        t = family_table_find(m, family_text(m->db, "%.*s", (int)(dot - name), name), dot + 1);
+        t = family_table_find(m, dr_sql_format(&m->db->x, "%.*s", (int)(dot - name), name),
+                              dot + 1);
     }
     return t;
 }
@@ -31,7 +32,7 @@ static struct family_table *need_table(struct family_model *m, const char *name)
 {
     struct family_table *t = family_model_table(m, name);
     if (t == NULL) {
-        family_fail(m->db, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
+        dr_sql_fail(&m->db->x, DR_NOT_FOUND, "there is no table %s in %s", name, m->database);
     }
     return t;
 }
@@ -47,10 +48,10 @@ static const char *has_value(struct family_db *db, const struct family_table *t,
     if (c == NULL) {
         return "";
     }
-    bool is_integer =
-        dr_parse_i64(value, &number) && strcmp(value, family_text(db, "%" PRId64, number)) == 0;
+    bool is_integer = dr_parse_i64(value, &number) &&
+                      strcmp(value, dr_sql_format(&db->x, "%" PRId64, number)) == 0;
     if (c->is_number && !is_integer && !dr_parse_u64(value, &large)) { /* MariaDB would read 0 */
-        family_fail(db, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number",
+        dr_sql_fail(&db->x, DR_INPUT, "%s.%s holds numbers, and \"%.80s\" is not a whole number",
                     t->shown, name, value);
     }
     dr_str_addf(&text, "%s IN (", c->quoted);
@@ -61,18 +62,18 @@ static const char *has_value(struct family_db *db, const struct family_table *t,
             c, &(struct dr_value){.type = DR_V_TEXT, .data = value, .len = strlen(value)}, &text);
     }
     if (is_integer &&
-        db->sql->engine == DR_SQL_SQLITE) { /* a column without a type converts nothing */
+        db->x.dialect == DR_SQL_SQLITE) { /* a column without a type converts nothing */
         dr_str_addf(&text, ", %s", value);
     }
     dr_str_addc(&text, ')');
-    return family_take(db, &text);
+    return dr_sql_keep(&db->x, &text);
 }
 
 static void seed_tenant(struct family_model *m, const char *column, const char *value)
 {
     struct family_rows rows = family_table_names(m, column);
     if (rows.count == 0) {
-        family_fail(m->db, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
+        dr_sql_fail(&m->db->x, DR_NOT_FOUND, "no table of %s has a column %s", m->database, column);
     }
     for (size_t i = 0; i < rows.count; i++) {
         struct family_table *t = need_table(m, family_cell(rows.at[i]));
@@ -114,11 +115,11 @@ static void seed(struct family_model *m, const json_t *job)
     }
     struct family_table *t = need_table(m, dr_json_get_text(job, "table"));
     if (t != NULL && t->is_kept) {
-        family_fail(m->db, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
+        dr_sql_fail(&m->db->x, DR_INPUT, "\"keep\" names %s, the table to purge", t->shown);
     } else if (t != NULL) {
         struct dr_str where = {0};
         dr_sql_add_where(&where, dr_json_get_text(moment, "where"));
-        t->seed = family_take(m->db, &where);
+        t->seed = dr_sql_keep(&m->db->x, &where);
         m->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
         family_heirs_seed(m, t);
     }
@@ -133,10 +134,10 @@ static void collate(struct family_db *db, struct family_link *l)
         const char *own = l->from.at[i]->collation;
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", l->from.at[i]->quoted);
         if (wanted != NULL && (own == NULL || strcmp(own, wanted) != 0)) {
-            dr_str_addf(&text, " COLLATE %s", family_quote(db, wanted));
+            dr_str_addf(&text, " COLLATE %s", dr_sql_name(&db->x, wanted));
         }
     }
-    l->from.text = family_take(db, &text);
+    l->from.text = dr_sql_keep(&db->x, &text);
 }
 
 /* A link over the same columns as an earlier one replaces that one's action. */
@@ -206,7 +207,7 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
                             .when = "",
                             .is_declared = true};
     if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
-        family_fail(db, DR_DENIED,
+        dr_sql_fail(&db->x, DR_DENIED,
                     "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
                     "INSERT, UPDATE and DELETE on its whole database",
                     k->child_schema, k->child_table, parent->shown);
@@ -261,8 +262,8 @@ static void add_relation(struct family_model *m, struct family_table *parent,
     l.to = references == NULL ? parent->key : columns_of(db, parent, references);
     if (l.from.count != l.to.count || l.to.count == 0 ||
         (references == NULL && l.to.at[0]->described->is_rowid)) {
-        family_fail(
-            db, DR_INPUT,
+        dr_sql_fail(
+            &db->x, DR_INPUT,
             "the relation from %s does not fit the key of %s; name the columns it refers to "
             "with \"references\"",
             l.child->shown, parent->shown);
@@ -270,8 +271,8 @@ static void add_relation(struct family_model *m, struct family_table *parent,
     }
     json_object_foreach((json_t *)l.when_values, name, value)
     {
-        l.when = family_text(db, "%s AND %s", l.when,
-                             has_value(db, l.child, name, json_string_value(value)));
+        l.when = dr_sql_format(&db->x, "%s AND %s", l.when,
+                               has_value(db, l.child, name, json_string_value(value)));
     }
     add_link(db, l);
 }
@@ -298,7 +299,7 @@ static void add_boundary(struct family_db *db, const json_t *tenant, struct fami
     struct family_link boundary = *l;
     boundary.action = FAMILY_KEEP;
     boundary.is_boundary = true;
-    boundary.when = family_text(db, "%s AND NOT (%s)", l->when, l->of_tenant);
+    boundary.when = dr_sql_format(&db->x, "%s AND NOT (%s)", l->when, l->of_tenant);
     add_link(db, boundary);
 }
 
@@ -308,7 +309,7 @@ static void add_guard(struct family_model *m, const struct family_link *l)
     struct family_link guard = *l;
     guard.action = FAMILY_KEEP;
     guard.is_guard = true;
-    guard.when = family_text(m->db, "%s AND NOT %s", l->when, l->child->restorable.sql);
+    guard.when = dr_sql_format(&m->db->x, "%s AND NOT %s", l->when, l->child->restorable.sql);
     add_link(m->db, guard);
 }
 
@@ -316,8 +317,8 @@ static void find_restorable(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
     const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
-    if (db->sql->engine != DR_SQL_SQLITE && family_is_connected(db)) {
-        db->rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
+    if (db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->x.rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
     }
     for (const struct family_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
          l = l->next_up) {
@@ -336,7 +337,7 @@ static void add_legal_guards(struct family_model *m, struct family_table *t)
             struct family_link guard = *l;
             guard.action = FAMILY_KEEP;
             guard.is_guard = guard.is_legal = true;
-            guard.when = family_text(m->db, "%s AND %s", l->when, t->legal.held);
+            guard.when = dr_sql_format(&m->db->x, "%s AND %s", l->when, t->legal.held);
             add_link(m->db, guard);
         }
     }
@@ -357,8 +358,8 @@ static void cut_chain(struct family_model *m, struct family_table *t, const char
         }
     }
     if (!is_known) {
-        family_fail(
-            m->db, DR_INPUT,
+        dr_sql_fail(
+            &m->db->x, DR_INPUT,
             "\"cut_chain\": no foreign key leads from %s.%s to the same table; for one that is "
             "not declared, add a relation (--relation %s.%s=%s)",
             t->shown, name, t->name, name, t->name);
@@ -413,7 +414,7 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
         }
     }
     /* A key WITHOUT OVERLAPS is taken only where one is needed: stored steps depend on the keys. */
-    if (t->key.count == 0 && m->db->sql->engine == DR_SQL_POSTGRES &&
+    if (t->key.count == 0 && m->db->x.is_pg &&
         (t->links != NULL ||
          (t->seed != NULL && !m->is_whole && json_object_get(job, "tenant") == NULL))) {
         for (uint32_t k = 0; k < t->described->key.count; k++) {
@@ -474,8 +475,8 @@ static void expect_relations(const struct family_model *m, const json_t *relatio
                                 dr_json_get_text(json_array_get(relations, i), "table"));
         dr_sqldb_catalog_expect(m->db->server, m->database, of);
         if (dot != NULL) {
-            dr_sqldb_catalog_expect(m->db->server, family_text(m->db, "%.*s", (int)(dot - of), of),
-                                    dot + 1);
+            dr_sqldb_catalog_expect(m->db->server,
+                                    dr_sql_format(&m->db->x, "%.*s", (int)(dot - of), of), dot + 1);
         }
     }
 }
@@ -522,7 +523,7 @@ static void read_schema(struct family_model *m)
 
 static struct family_model *create(struct family_db *db, const json_t *job, bool is_bare)
 {
-    struct dr_arena *scratch = db->arena;
+    struct dr_arena *scratch = db->x.arena;
     struct family_model *m = family_ok(db) ? dr_calloc(1, sizeof *m) : NULL;
     if (!family_have(db, m != NULL)) {
         return NULL;
@@ -532,7 +533,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
     m->qualified = json_object();
-    db->arena = m->arena;
+    db->x.arena = m->arena;
     family_table_stamp_changing(m);
     dr_sqldb_catalog_begin();
     if (is_bare) {
@@ -545,7 +546,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
         family_heirs_describe(m, job);
     }
     dr_sqldb_catalog_end();
-    db->arena = scratch;
+    db->x.arena = scratch;
     if (!family_ok(db)) {
         family_model_destroy(m);
         return NULL;

@@ -51,7 +51,8 @@ static uint64_t hash_key(struct family_run *r, const struct family_table *t,
 
 /* ---- before the batch ---- */
 
-static void take_original(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code take_original(void *arg, const struct dr_value *value, uint32_t count,
+                                  struct dr_err *err)
 {
     const struct reading *x = arg;
     struct family_db *db = &x->run->db;
@@ -59,24 +60,25 @@ static void take_original(void *arg, const struct dr_value *value, uint32_t coun
     const struct family_table *t = x->rows->table;
     const uint64_t hash = hash_key(x->run, t, value + handle_of(t)->count);
     if (family_counts_get(&o->by_key, hash) > 0) {
-        return;
+        return DR_OK;
     }
     if (o->bytes > BATCHES_READ * x->run->bytes_max && x->run->rows_max > 1) {
         x->run->stop = FAMILY_HEAVY;
         x->run->frame.rows = o->count; /* the next batch gets half of them */
-        return;
+        return DR_OK;
     }
     for (uint32_t k = 0; k < count; k++) {
         o->bytes += value[k].type == DR_V_TEXT || value[k].type == DR_V_BLOB ? value[k].len : 0;
     }
     family_rows_copy(db, x->rows, value, count);
-    DR_ARRAY_GROW_IN(db->arena, o->at, o->count, o->room);
+    DR_ARRAY_GROW_IN(db->x.arena, o->at, o->count, o->room);
     if (family_ok(db)) {
         struct dr_value *row = x->rows->at[x->rows->count - 1];
         o->at[o->count++] =
             (struct family_original){.table = t, .handle = row, .was = row + handle_of(t)->count};
         family_counts_set(db, &o->by_key, hash, o->count);
     }
+    return DR_OK;
 }
 
 /* Locks and reads rows, and appends the new ones to a list. Returns the end of that list. */
@@ -88,9 +90,10 @@ static struct family_rows **read_level(struct family_run *r, struct family_table
         return end;
     }
     level->table = t;
-    family_query(&r->db, take_original, &(struct reading){r, level},
-                 "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", handle_of(t)->text,
-                 whole(r, t)->reads, t->quoted, condition, r->rows_max + 1, r->db.sql->lock);
+    dr_sql_each(&r->db.x, take_original, &(struct reading){r, level},
+                "SELECT %s, %s FROM %s WHERE %s LIMIT %" PRIu64 "%s", handle_of(t)->text,
+                whole(r, t)->reads, t->quoted, condition, r->rows_max + 1,
+                r->db.x.syntax->delete_lock);
     *end = level->count > 0 ? level : NULL;
     return level->count > 0 ? &level->next : end;
 }
@@ -177,10 +180,12 @@ void family_originals_note(struct family_run *r, const struct family_table *t,
     note(r, t, value, true);
 }
 
-static void take_survivor(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code take_survivor(void *arg, const struct dr_value *value, uint32_t count,
+                                  struct dr_err *err)
 {
     const struct reading *x = arg;
     note(x->run, x->rows->table, value, false);
+    return DR_OK;
 }
 
 /* False if there are none. */
@@ -194,11 +199,10 @@ static bool read_survivors(struct family_run *r, struct family_table *t)
         }
     }
     if (rows.count > 0) {
-        family_set(&r->db,
-                   r->db.sql->engine == DR_SQL_POSTGRES ? "SET CONSTRAINTS ALL IMMEDIATE" : NULL);
-        family_query(&r->db, take_survivor, &(struct reading){r, &rows},
-                     "SELECT %s FROM %s WHERE %s", whole(r, t)->reads, t->quoted,
-                     family_by_key(&r->db, &rows));
+        family_set(&r->db, r->db.x.is_pg ? "SET CONSTRAINTS ALL IMMEDIATE" : NULL);
+        dr_sql_each(&r->db.x, take_survivor, &(struct reading){r, &rows},
+                    "SELECT %s FROM %s WHERE %s", whole(r, t)->reads, t->quoted,
+                    family_by_key(&r->db, &rows));
     }
     return rows.count > 0;
 }
@@ -273,7 +277,7 @@ static void add_group(struct family_run *r, const struct family_table *t, size_t
     for (size_t i = 0; i < o->count; i++) {
         if (o->at[i].table == t && o->at[i].is != NULL && o->at[i].is_deleted == is_deleted &&
             (is_deleted || dr_value_compare(&o->at[i].was[column], &o->at[i].is[column]) != 0)) {
-            DR_ARRAY_GROW_IN(r->db.arena, g.row, g.count, g.room);
+            DR_ARRAY_GROW_IN(r->db.x.arena, g.row, g.count, g.room);
             g.row[g.count++] = &o->at[i];
         }
     }

@@ -11,7 +11,7 @@ enum { VALUES_PER_STATEMENT = 500 };
 /* SQLite enforces foreign keys only for the connections that ask for it. */
 static bool allows_orphans(const struct family_run *r, const struct family_link *l)
 {
-    return l->action != FAMILY_KEEP && (!l->is_declared || r->db.sql->engine == DR_SQL_SQLITE);
+    return l->action != FAMILY_KEEP && (!l->is_declared || r->db.x.dialect == DR_SQL_SQLITE);
 }
 
 bool family_may_get_orphans(const struct family_run *r, const struct family_table *t)
@@ -52,8 +52,8 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
     }
     family_add_in(db, &l->from, parents, &l->to, &text);
     dr_str_add(&text, l->when);
-    if (family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
-                      dr_str_text(&text)) == 0) {
+    if (dr_sql_count(&db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1", l->child->quoted,
+                     dr_str_text(&text)) == 0) {
         dr_str_fini(&text);
         return NULL;
     }
@@ -69,7 +69,7 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
                 l->parent->quoted);
     family_add_in(db, &l->to, &gone, &l->to, &text);
     dr_str_add(&text, ")) IS NOT TRUE");
-    return family_unheld(db, l->child, family_take(db, &text));
+    return family_unheld(db, l->child, dr_sql_keep(&db->x, &text));
 }
 
 uint64_t family_orphans_count(struct family_run *r, const struct family_rows *parents)
@@ -78,8 +78,8 @@ uint64_t family_orphans_count(struct family_run *r, const struct family_rows *pa
     for (const struct family_link *l = parents->table->links; l != NULL; l = l->next) {
         const char *condition = orphans_of(r, l, parents);
         if (condition != NULL) {
-            count += family_number(&r->db, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
-                                   condition);
+            count += dr_sql_count(&r->db.x, "SELECT count(*) FROM %s WHERE %s", l->child->quoted,
+                                  condition);
         }
     }
     return count;
@@ -110,7 +110,7 @@ static void convert_text(struct family_model *m, const struct family_rows *rows,
             dr_str_add(&sql, i > 0 ? ", " : "SELECT ");
             dr_sql_table_add_literal(c->table, c->described, &part.at[i][c->slot], &sql);
         }
-        family_rows_read(db, &converted, family_take(db, &sql));
+        family_rows_read(db, &converted, dr_sql_keep(&db->x, &sql));
         for (size_t i = 0; converted.count > 0 && i < part.count; i++) {
             part.at[i][c->slot] = converted.at[0][i];
         }
@@ -130,8 +130,8 @@ static struct family_rows decode_handles(struct family_model *m, struct family_t
     }
     for (uint64_t i = 0; family_ok(db) && i < count; i++) {
         uint32_t found = 0;
-        db->rc = dr_values_decode(item[i].value, item[i].value_len, stored, shape->column_count,
-                                  &found, &db->err);
+        db->x.rc = dr_values_decode(item[i].value, item[i].value_len, stored, shape->column_count,
+                                    &found, &db->err);
         struct dr_value *row = family_alloc(db, t->handle.count, sizeof *row);
         for (size_t k = 0; k < t->handle.count; k++) {
             row[k] = stored[position[k]];
@@ -159,7 +159,8 @@ struct family_rows family_deleted_parents(struct family_run *r, uint64_t frame, 
         uint64_t from = upto > (uint64_t)*offset ? upto : (uint64_t)*offset;
         upto += s->count;
         if (upto > e.item_count) {
-            family_fail(&r->db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
+            dr_sql_fail(&r->db.x, DR_CORRUPT,
+                        "a frame of the archive has fewer rows than it lists");
         } else if (from < upto && t != NULL && s->reset == NULL && family_may_get_orphans(r, t)) {
             *offset = (json_int_t)from;
             rows = decode_handles(r->model, t, &s->shape, e.item + from,

@@ -37,11 +37,12 @@ bool family_probe_begin(const struct family_model *m, const struct family_table 
         }
     }
     return count >= LINKS_MIN && count <= LINKS_MAX && parent_count > 0 &&
-           parent_count <= PARENTS_MAX && m->db->sql->engine != DR_SQL_SQLITE && !sets_default &&
+           parent_count <= PARENTS_MAX && m->db->x.dialect != DR_SQL_SQLITE && !sets_default &&
            !family_has_triggers(m); /* either could make a child meanwhile */
 }
 
-static void take_counts(void *table, const struct dr_value *value, uint32_t count)
+static enum dr_code take_counts(void *table, const struct dr_value *value, uint32_t count,
+                                struct dr_err *err)
 {
     for (struct family_link *l = ((struct family_table *)table)->links; l != NULL; l = l->next) {
         if (can_probe(l)) {
@@ -49,6 +50,7 @@ static void take_counts(void *table, const struct dr_value *value, uint32_t coun
             l->is_probed = l->children < CHILDREN_MAX;
         }
     }
+    return DR_OK;
 }
 
 void family_probe(struct family_db *db, const struct family_rows *parents)
@@ -62,5 +64,5 @@ void family_probe(struct family_db *db, const struct family_rows *parents)
             dr_str_addf(&sql, "%s LIMIT %d) s)", l->when, CHILDREN_MAX);
         }
     }
-    family_query(db, take_counts, parents->table, "%s", dr_str_text(&sql));
+    dr_sql_each(&db->x, take_counts, parents->table, "%s", dr_str_text(&sql));
 }

@@ -12,7 +12,7 @@ enum { FAMILIES_MAX = 3, ROWS_MAX = 200, BYTES_MAX = 4 * 1024 * 1024 };
 
 static struct dr_sql_promise_table promise_table(struct family_db *db, const struct family_table *t)
 {
-    return (struct dr_sql_promise_table){db->server, db->arena, t->schema, t->name, NULL};
+    return (struct dr_sql_promise_table){db->server, db->x.arena, t->schema, t->name, NULL};
 }
 
 static bool is_changed(const struct family_table *t)
@@ -32,15 +32,14 @@ static const char *check_table(struct family_db *db, const struct family_table *
     if (t->rows == 0 && !t->is_purged && !is_changed(t)) {
         return NULL;
     }
-    if ((t->rows > 0 || is_dropped) && db->sql->engine != DR_SQL_SQLITE &&
-        family_is_connected(db)) {
-        db->rc = dr_sql_promise_check(&table, is_dropped, &obstacle, &db->err);
+    if ((t->rows > 0 || is_dropped) && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->x.rc = dr_sql_promise_check(&table, is_dropped, &obstacle, &db->err);
     }
     if (obstacle == NULL &&
         dr_sql_table_fires(t->described, DR_SQL_ON_INSERT | DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE)) {
         obstacle = "the table has triggers";
     }
-    return obstacle == NULL ? NULL : family_text(db, "%s: %s", t->shown, obstacle);
+    return obstacle == NULL ? NULL : dr_sql_format(&db->x, "%s: %s", t->shown, obstacle);
 }
 
 static void warn_of_doubtful(struct family_model *m, const struct family_table *t,
@@ -49,15 +48,15 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
     struct family_db *db = m->db;
     const struct dr_sql_promise_table table = promise_table(db, t);
     struct dr_sql_condition points = {0};
-    if (t->rows > 0 && db->sql->engine == DR_SQL_POSTGRES && family_is_connected(db)) {
-        db->rc = dr_sql_promise_large_objects(&table, &points, &db->err);
+    if (t->rows > 0 && db->x.is_pg && family_is_connected(db)) {
+        db->x.rc = dr_sql_promise_large_objects(&table, &points, &db->err);
     }
     if (points.sql != NULL && family_census_has(m, t, points.sql)) {
         dr_json_push(warnings, json_string(points.reason));
     }
     struct dr_sql_condition refused = {0};
     if (t->rows > 0 && t->described->has_row_security && family_is_connected(db)) {
-        db->rc = dr_sql_sight_misfits(&table, &refused, &db->err);
+        db->x.rc = dr_sql_sight_misfits(&table, &refused, &db->err);
     }
     if (refused.sql != NULL && family_census_has(m, t, refused.sql)) {
         dr_json_push(warnings, json_sprintf("%s: %s", t->shown, refused.reason));
@@ -89,10 +88,10 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
     struct family_db *db = m->db;
     const struct dr_sql_promise_table table = promise_table(db, t);
     struct dr_sql_condition fits = {0};
-    if (t->rows > 0 && db->sql->engine != DR_SQL_SQLITE && family_is_connected(db)) {
-        db->rc = dr_sql_promise_restorable(&table, &fits, &db->err);
+    if (t->rows > 0 && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->x.rc = dr_sql_promise_restorable(&table, &fits, &db->err);
     }
-    if (fits.sql != NULL && family_census_has(m, t, family_text(db, "NOT %s", fits.sql))) {
+    if (fits.sql != NULL && family_census_has(m, t, dr_sql_format(&db->x, "NOT %s", fits.sql))) {
         dr_json_push(warnings, tell_misfits(t->shown, fits.reason));
     }
 }
@@ -109,7 +108,7 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
 {
     struct rehearsal *h = arg;
     if (!dr_json_get_flag(h->run->job, "allow_misfits")) {
-        family_fail(&h->run->db, DR_REFUSED,
+        dr_sql_fail(&h->run->db.x, DR_REFUSED,
                     "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
                     "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
                     dr_discreet(reject->key), s->shown, reject->reason);
@@ -148,12 +147,13 @@ static void erase_some(struct family_run *r, struct family_table *t)
     r->bytes_max = BYTES_MAX;
     family_frame_begin(r);
     family_rows_read(db, &keys,
-                     family_text(db, "SELECT %s FROM %s ORDER BY %s%s LIMIT %d", t->handle.text,
-                                 family_census_chosen(r->model, t), t->key.text,
-                                 t->is_cyclic ? " DESC" : "", /* the end of a chain */
-                                 FAMILIES_MAX));
-    family_set(db, db->sql->use_indexes);
-    family_purge_rows(r, family_handles(db, t, family_by_key(db, &keys), db->sql->lock));
+                     dr_sql_format(&db->x, "SELECT %s FROM %s ORDER BY %s%s LIMIT %d",
+                                   t->handle.text, family_census_chosen(r->model, t), t->key.text,
+                                   t->is_cyclic ? " DESC" : "", /* the end of a chain */
+                                   FAMILIES_MAX));
+    family_set(db, db->x.syntax->use_indexes);
+    family_purge_rows(r,
+                      family_handles(db, t, family_by_key(db, &keys), db->x.syntax->delete_lock));
 }
 
 /* Only a row that does not come back refuses the job. The purge itself deals with locks and the
@@ -161,10 +161,10 @@ static void erase_some(struct family_run *r, struct family_table *t)
 static const char *rehearse(struct family_run *r, struct family_table *t, json_t **warnings)
 {
     struct family_db *db = &r->db;
-    if (db->sql->engine == DR_SQL_SQLITE) {
+    if (db->x.dialect == DR_SQL_SQLITE) {
         family_begin(db);
     } else if (family_is_connected(db)) {
-        db->rc = dr_sql_promise_begin(db->server, &db->err);
+        db->x.rc = dr_sql_promise_begin(db->server, &db->err);
     }
     erase_some(r, t);
     bool is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
@@ -173,17 +173,17 @@ static const char *rehearse(struct family_run *r, struct family_table *t, json_t
     if (misfit != NULL) {
         dr_json_push(warnings, misfit);
     }
-    if (db->sql->engine == DR_SQL_SQLITE) {
+    if (db->x.dialect == DR_SQL_SQLITE) {
         family_rollback(db);
     } else {
         dr_sql_promise_end(db->server);
     }
-    if (is_erased && (family_ok(db) || db->rc == DR_REFUSED)) {
+    if (is_erased && (family_ok(db) || db->x.rc == DR_REFUSED)) {
         return obstacle;
     }
     const char *why = family_ok(db) ? "the first rows are too large or too many"
-                                    : family_text(db, "%s", db->err.msg);
-    if (db->rc != DR_NOMEM && !db->has_bad_text) {
+                                    : dr_sql_format(&db->x, "%s", db->err.msg);
+    if (db->x.rc != DR_NOMEM && !db->has_bad_text) {
         (void)family_result(db, NULL);
     }
     return why;

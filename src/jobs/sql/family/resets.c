@@ -19,7 +19,8 @@ struct undoing {
 /* A table that inherits may have rows with the same keys. */
 static const char *own_rows(const struct undoing *u)
 {
-    return family_text(u->db, "%s%s", dr_sql_table_only(u->place.table), u->place.table->quoted);
+    return dr_sql_format(&u->db->x, "%s%s", dr_sql_table_only(u->place.table),
+                         u->place.table->quoted);
 }
 
 static bool is_reset(const struct undoing *u, uint32_t k)
@@ -50,8 +51,8 @@ static void add_keyless(const struct undoing *u, const struct dr_sql_row *row, b
 
 static bool is_only_one(const struct undoing *u, const struct dr_str *condition)
 {
-    return family_number(u->db, "SELECT count(*) FROM %s WHERE %s", own_rows(u),
-                         dr_str_text(condition)) == 1;
+    return dr_sql_count(&u->db->x, "SELECT count(*) FROM %s WHERE %s", own_rows(u),
+                        dr_str_text(condition)) == 1;
 }
 
 static void locate_keyless(const struct undoing *u, const struct dr_sql_row *row,
@@ -82,7 +83,7 @@ static const char *locate(const struct undoing *u, struct dr_sql_row *const *row
             add_equal(u, key->at[k], row[i], "=", &sql);
         }
     }
-    return family_take(u->db, &sql);
+    return dr_sql_keep(&u->db->x, &sql);
 }
 
 struct texts {
@@ -131,9 +132,9 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
         const char *column = u->place.column[k]->quoted;
         dr_str_addf(&t->set, "%s%s = ", t->set.len > 0 ? ", " : "", column);
         add_old_value(u, k, row, count, &t->set);
-        dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->sql->same);
+        dr_str_addf(&t->is_back, " AND %s %s ", column, u->db->x.syntax->same);
         add_old_value(u, k, row, count, &t->is_back);
-        dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", column, u->db->sql->same,
+        dr_str_addf(&t->is_unchanged, " AND %s %s (%s)", column, u->db->x.syntax->same,
                     dr_json_get_text(u->reset, u->section->shape.column[k].name));
     }
     for (uint32_t k = 0; k < table->column_count; k++) {
@@ -145,8 +146,8 @@ static void write_texts(const struct undoing *u, struct dr_sql_row *const *row, 
 
 static uint64_t count_where(const struct undoing *u, const char *rows, const char *condition)
 {
-    return family_number(u->db, "SELECT count(*) FROM %s WHERE (%s)%s", own_rows(u), rows,
-                         condition);
+    return dr_sql_count(&u->db->x, "SELECT count(*) FROM %s WHERE (%s)%s", own_rows(u), rows,
+                        condition);
 }
 
 /* Says why a single row did not get its reference back. */
@@ -177,27 +178,28 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     struct texts t = {0};
     uint64_t updated = 0;
     uint64_t back = 0;
-    family_exec(db, "SAVEPOINT reset");
+    dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
     if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
         back = count_where(u, rows, dr_str_text(&t.is_unchanged));
     } else {
-        updated = family_change(
-            db, u->place.table, DR_SQL_ON_UPDATE,
-            family_text(db, "%s %s SET %s", db->sql->update, own_rows(u), dr_str_text(&t.set)),
-            family_text(db, "(%s)%s", rows, dr_str_text(&t.is_unchanged)));
+        updated =
+            family_change(db, u->place.table, DR_SQL_ON_UPDATE,
+                          dr_sql_format(&db->x, "%s %s SET %s", db->x.syntax->update, own_rows(u),
+                                        dr_str_text(&t.set)),
+                          dr_sql_format(&db->x, "(%s)%s", rows, dr_str_text(&t.is_unchanged)));
     }
     back += count_where(u, rows, dr_str_text(&t.is_back));
     bool is_done = family_ok(db) && back == count;
     if (!is_done) {
         row[0]->reject = explain(u, updated);
-        family_exec(db, "ROLLBACK TO SAVEPOINT reset");
+        dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT reset");
     }
     for (size_t i = 0; is_done && i < count; i++) {
         row[i]->outcome = updated == count ? DR_ROW_RESTORED : DR_ROW_SAME;
     }
-    family_exec(db, "RELEASE SAVEPOINT reset");
+    dr_sql_exec(&db->x, "RELEASE SAVEPOINT reset");
     dr_str_fini(&t.set);
     dr_str_fini(&t.is_unchanged);
     dr_str_fini(&t.is_back);
@@ -274,9 +276,9 @@ static void update_section(const struct undoing *u)
 static void differ(const struct undoing *u, struct dr_difference difference)
 {
     const struct dr_sql_shape *shape = &u->section->shape;
-    difference.table = family_text(u->db, "%s.%s", shape->schema, shape->table);
+    difference.table = dr_sql_format(&u->db->x, "%s.%s", shape->schema, shape->table);
     if (family_ok(u->db)) {
-        u->db->rc = dr_restore_differ(&u->restorer->restore, &difference, &u->db->err);
+        u->db->x.rc = dr_restore_differ(&u->restorer->restore, &difference, &u->db->err);
     }
 }
 
@@ -329,7 +331,7 @@ void family_resets_compare(struct family_restorer *x, const struct family_sectio
 static void mute_triggers(struct family_restorer *x, bool is_muted)
 {
     if (family_is_connected(x->db)) {
-        x->db->rc = dr_sql_loader_mute(x->loader, is_muted, &x->db->err);
+        x->db->x.rc = dr_sql_loader_mute(x->loader, is_muted, &x->db->err);
     }
 }
 

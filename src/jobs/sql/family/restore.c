@@ -66,7 +66,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
     struct family_db *db = x->db;
     struct dr_sql_load request = {.part = family_alloc(db, group->count, sizeof *request.part),
                                   .restore = &x->restore,
-                                  .arena = db->arena,
+                                  .arena = db->x.arena,
                                   .follows_parents = !x->is_void && !x->checks_at_once,
                                   .expects_parents = expects_parents,
                                   .is_rehearsal = x->earlier == NULL,
@@ -82,7 +82,7 @@ static void load(struct family_restorer *x, const struct family_sections *group,
         add_relations(x, &request);
     }
     if (family_is_connected(db)) {
-        db->rc = dr_sql_load(x->loader, &request, &db->err);
+        db->x.rc = dr_sql_load(x->loader, &request, &db->err);
     }
 }
 
@@ -107,7 +107,7 @@ void family_restore_list(struct family_restorer *x, const struct family_section 
     keyed.key = s->identity.columns;
     if (row->reject.key == NULL) {
         row->reject.key =
-            row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->arena);
+            row->value == NULL ? "null" : dr_sql_row_key(&keyed, row->value, x->db->x.arena);
     }
     DR_AUTO(json) json_t *marks = json_array();
     if (family_have(x->db, row->reject.key != NULL)) {
@@ -262,7 +262,7 @@ static void restore_group(struct family_restorer *x, const struct family_section
     family_set(x->db, is_ring ? "SAVEPOINT ring" : NULL);
     load(x, group, expects_parents);
     while (family_ok(x->db) && spread_losses(x, group, is_ring)) {
-        family_exec(x->db, "ROLLBACK TO SAVEPOINT ring");
+        dr_sql_exec(&x->db->x, "ROLLBACK TO SAVEPOINT ring");
         load(x, group, expects_parents);
     }
     family_set(x->db, is_ring ? "RELEASE SAVEPOINT ring" : NULL);

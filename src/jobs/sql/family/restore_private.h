@@ -80,7 +80,7 @@ struct family_restorer {
 /* ---- sections.c ---- */
 
 /* `schema` has the frame's "sections", and from format 2 on their "tables". Sections without stored
- * rows are left out. Everything is in db->arena or borrowed from the arguments. */
+ * rows are left out. Everything is in db->x.arena or borrowed from the arguments. */
 struct family_sections family_sections_parse(struct family_db *db, const json_t *schema);
 /* Decodes the rows of all sections. */
 void family_sections_fill(struct family_db *db, struct family_sections *all,

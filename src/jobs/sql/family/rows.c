@@ -15,7 +15,7 @@ enum { NUMBER_BYTES = 32 };
 void family_rows_add(struct family_db *db, struct family_rows *rows, struct dr_value *row)
 {
     if (family_ok(db)) {
-        DR_ARRAY_GROW_IN(db->arena, rows->at, rows->count, rows->room);
+        DR_ARRAY_GROW_IN(db->x.arena, rows->at, rows->count, rows->room);
         rows->at[rows->count++] = row;
     }
 }
@@ -40,23 +40,25 @@ struct filling {
     struct family_rows *rows;
 };
 
-static void take_row(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
 {
     struct filling *f = arg;
     family_rows_copy(f->db, f->rows, value, count);
+    return DR_OK;
 }
 
 void family_rows_read(struct family_db *db, struct family_rows *rows, const char *sql)
 {
-    family_query(db, take_row, &(struct filling){db, rows}, "%s", sql);
+    dr_sql_each(&db->x, take_row, &(struct filling){db, rows}, "%s", sql);
 }
 
 struct family_rows family_handles(struct family_db *db, struct family_table *t,
                                   const char *condition, const char *tail)
 {
     struct family_rows rows = {.table = t};
-    family_query(db, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
-                 t->handle.text, t->quoted, condition, tail);
+    dr_sql_each(&db->x, take_row, &(struct filling){db, &rows}, "SELECT %s FROM %s WHERE %s%s",
+                t->handle.text, t->quoted, condition, tail);
     return rows;
 }
 
@@ -147,13 +149,13 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
         dr_str_add(out, "1 = 0");
         return;
     }
-    if (db->sql->engine == DR_SQL_POSTGRES && !is_tuple && target->at[0]->is_number &&
+    if (db->x.is_pg && !is_tuple && target->at[0]->is_number &&
         strcmp(target->at[0]->described->type, source->at[0]->described->type) == 0 &&
         has_only_integers(rows, source->at[0])) {
         add_array(target->at[0], rows, source->at[0], out);
         return;
     }
-    dr_str_addf(out, "(%s) IN %s", target->text, is_tuple ? db->sql->tuples_open : "(");
+    dr_str_addf(out, "(%s) IN %s", target->text, is_tuple ? db->x.syntax->tuples_open : "(");
     for (size_t i = 0; i < rows->count; i++) {
         dr_str_add(out, i > 0 ? "," : "");
         for (size_t k = 0; k < target->count; k++) {
@@ -161,22 +163,21 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
             const struct dr_value *v = value_of(rows, i, source->at[k]);
             dr_str_add(out, k > 0 ? "," : is_tuple ? "(" : "");
             family_add_literal(c, v, out);
-            if (is_tuple && db->sql->engine == DR_SQL_POSTGRES &&
-                (!c->is_number || v->type != DR_V_INT)) {
+            if (is_tuple && db->x.is_pg && (!c->is_number || v->type != DR_V_INT)) {
                 dr_str_addf(out, "::%s",
                             (source->at[k]->is_number ? c : source->at[k])->described->cast_type);
             }
         }
         dr_str_add(out, is_tuple ? ")" : "");
     }
-    dr_str_add(out, is_tuple ? db->sql->tuples_close : ")");
+    dr_str_add(out, is_tuple ? db->x.syntax->tuples_close : ")");
 }
 
 const char *family_by_key(struct family_db *db, const struct family_rows *rows)
 {
     struct dr_str text = {0};
     family_add_in(db, &rows->table->key, rows, &rows->table->key, &text);
-    return family_take(db, &text);
+    return dr_sql_keep(&db->x, &text);
 }
 
 void family_add_unstamped(const struct family_table *t, struct dr_str *out)

@@ -55,15 +55,15 @@ static void begin_step(struct family_run *r, const struct dr_step_env *env, stru
     db->commits_nothing = r->step != FAMILY_ERASE;
     db->holds = dr_store_legal_holds(env->session.store);
     if (family_ok(db)) {
-        db->rc = env->request(env->arg, &request, &db->err);
+        db->x.rc = env->request(env->arg, &request, &db->err);
     }
     if (request != NULL && family_ok(db)) {
-        db->rc = dr_json_parse("job", request, strlen(request), &r->job, &db->err);
+        db->x.rc = dr_json_parse("job", request, strlen(request), &r->job, &db->err);
     }
     if (family_ok(db)) {
-        db->rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
+        db->x.rc = dr_json_parse("step", l->query, strlen(l->query), &r->command, &db->err);
     }
-    if (db->sql->engine == DR_SQL_MARIADB && l->tries <= 1) {
+    if (db->x.dialect == DR_SQL_MARIADB && l->tries <= 1) {
         db->changing = json_object_get(r->command, "changing");
     }
     r->with_archive = !dr_json_get_flag(r->job, "irreversible");
@@ -87,8 +87,8 @@ static void read_model(struct family_run *r)
     }
     family_model_guard(r->model, r->job);
     if (planned == NULL || strcmp(planned, family_model_shape(r->model)) != 0) {
-        family_fail(
-            &r->db, DR_CONFLICT,
+        dr_sql_fail(
+            &r->db.x, DR_CONFLICT,
             "the tables or their foreign keys have changed since the plan was made; stop this "
             "operation and run the job again");
     }
@@ -143,7 +143,7 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     /* If the journal knew of more erased rows than the queue, the budget must be calculated again.
      */
     if (family_ok(&r->db) && lease->mark.done == done) {
-        dr_arena_reset(r->db.arena);
+        dr_arena_reset(r->db.x.arena);
         report->is_done = run_step(r, budget, report);
     }
     return family_result(&r->db, err);

@@ -13,14 +13,16 @@ struct reading {
     struct dr_str encoded;
 };
 
-static void take_row(void *arg, const struct dr_value *value, uint32_t count)
+static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
 {
     struct reading *r = arg;
     dr_str_clear(&r->encoded);
     dr_values_encode(value, count, &r->encoded);
     if (family_ok(r->db)) {
-        r->db->rc = dr_batch_add(r->batch, "", 0, r->encoded.data, r->encoded.len, &r->db->err);
+        r->db->x.rc = dr_batch_add(r->batch, "", 0, r->encoded.data, r->encoded.len, &r->db->err);
     }
+    return DR_OK;
 }
 
 /* A table without a key has no set of chosen rows. */
@@ -29,17 +31,16 @@ static void read_chosen(struct family_model *m, const struct family_table *t, co
 {
     struct family_db *db = m->db;
     if (t->key.count > 0) {
-        family_query(
-            db, take_row, r,
-            "SELECT %s FROM %s WHERE (%s) IN (SELECT * FROM (SELECT %s FROM %s ORDER BY %s "
-            "LIMIT %" PRIu64 ") first_chosen) ORDER BY %s",
-            reads, t->quoted, t->key.text, t->key.text, family_census_chosen(m, t), t->key.text,
-            count, t->key.text);
+        dr_sql_each(&db->x, take_row, r,
+                    "SELECT %s FROM %s WHERE (%s) IN (SELECT * FROM (SELECT %s FROM %s ORDER BY %s "
+                    "LIMIT %" PRIu64 ") first_chosen) ORDER BY %s",
+                    reads, t->quoted, t->key.text, t->key.text, family_census_chosen(m, t),
+                    t->key.text, count, t->key.text);
         return;
     }
     family_enter_zone(db, m->zone);
-    family_query(db, take_row, r, "SELECT %s FROM %s WHERE %s LIMIT %" PRIu64, reads, t->quoted,
-                 family_erasable(db, t, t->seed), count);
+    dr_sql_each(&db->x, take_row, r, "SELECT %s FROM %s WHERE %s LIMIT %" PRIu64, reads, t->quoted,
+                family_erasable(db, t, t->seed), count);
     family_leave_zone(db, m->zone);
 }
 
@@ -54,11 +55,11 @@ static void add_table(struct family_model *m, struct family_table *t, uint64_t c
     }
     json_t *schema = dr_sql_schema_json(db->server, json_pack("[O]", layout->entry));
     DR_AUTO(free) char *text = schema == NULL ? NULL : dr_json_text_in_order(schema);
-    db->rc = text == NULL ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
+    db->x.rc = text == NULL ? dr_fail_text(&db->err) : dr_batch_create(&r.batch, &db->err);
     read_chosen(m, t, layout->reads, count, &r);
     if (family_ok(db) && r.batch != NULL) {
         r.batch->schema = text;
-        db->rc = dr_sample_add_batch(sample, r.batch, &db->err);
+        db->x.rc = dr_sample_add_batch(sample, r.batch, &db->err);
     }
     dr_batch_destroy(r.batch);
     dr_str_fini(&r.encoded);

@@ -16,7 +16,7 @@ static void parse_names(struct family_db *db, const json_t *described, struct dr
         const char *name = json_string_value(json_array_get(names, i));
         shape->column[shape->column_count++] =
             (struct dr_sql_column){.name = name == NULL ? "" : name,
-                                   .is_rowid = db->sql->engine == DR_SQL_SQLITE && name != NULL &&
+                                   .is_rowid = db->x.dialect == DR_SQL_SQLITE && name != NULL &&
                                                strcmp(name, "_rowid_") == 0};
     }
 }
@@ -38,13 +38,13 @@ struct family_sections family_sections_parse(struct family_db *db, const json_t 
         if (tables == NULL) {
             parse_names(db, described, &s.shape);
         } else {
-            db->rc =
+            db->x.rc =
                 dr_sql_shape_parse(json_array_get(tables, dr_json_get_count(described, "entry")),
-                                   db->arena, &s.shape, &db->err);
+                                   db->x.arena, &s.shape, &db->err);
         }
         s.shape.engine = dr_json_get_text(schema, "engine");
         if (s.shown == NULL || s.shape.schema == NULL || s.shape.table == NULL) {
-            family_fail(db, DR_CORRUPT, "a frame of the archive does not name its tables");
+            dr_sql_fail(&db->x, DR_CORRUPT, "a frame of the archive does not name its tables");
         }
         all.at[all.count++] = s;
     }
@@ -58,14 +58,14 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
     for (size_t i = 0; family_ok(db) && i < all->count; i++) {
         struct family_section *s = &all->at[i];
         if (s->count > count) {
-            family_fail(db, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
+            dr_sql_fail(&db->x, DR_CORRUPT, "a frame of the archive has fewer rows than it lists");
             break;
         }
         count -= s->count;
         s->first_item = i == 0 ? 0 : s[-1].first_item + s[-1].count;
         s->row = family_alloc(db, s->count, sizeof *s->row);
         for (size_t k = 0; s->row != NULL && family_ok(db) && k < s->count; k++, item++) {
-            dr_sql_row_decode(&s->shape, item->value, item->value_len, db->arena, &s->row[k]);
+            dr_sql_row_decode(&s->shape, item->value, item->value_len, db->x.arena, &s->row[k]);
         }
     }
     all->count = family_ok(db) ? all->count : 0;
@@ -74,8 +74,7 @@ void family_sections_fill(struct family_db *db, struct family_sections *all,
 uint32_t family_shape_find(const struct family_db *db, const struct dr_sql_shape *shape,
                            const char *name)
 {
-    int (*compare)(const char *, const char *) =
-        db->sql->engine == DR_SQL_POSTGRES ? strcmp : strcasecmp;
+    int (*compare)(const char *, const char *) = db->x.is_pg ? strcmp : strcasecmp;
     uint32_t i = 0;
     while (i < shape->column_count && (name == NULL || compare(shape->column[i].name, name) != 0)) {
         i++;
@@ -114,7 +113,8 @@ struct dr_sql_place family_place(struct family_restorer *x, const struct dr_sql_
     struct family_db *db = x->db;
     struct dr_sql_place place = {0};
     if (family_is_connected(db)) {
-        db->rc = dr_sql_loader_place(x->loader, shape, &x->restore, db->arena, &place, &db->err);
+        db->x.rc =
+            dr_sql_loader_place(x->loader, shape, &x->restore, db->x.arena, &place, &db->err);
     }
     return family_ok(db) ? place : (struct dr_sql_place){0};
 }
@@ -127,9 +127,9 @@ void family_look(struct family_restorer *x, const struct dr_sql_part *part)
     const struct dr_sql_load load = {.part = &only,
                                      .part_count = 1,
                                      .restore = &quiet,
-                                     .arena = db->arena,
+                                     .arena = db->x.arena,
                                      .earlier = x->earlier};
     if (part->row_count > 0 && family_is_connected(db)) {
-        db->rc = dr_sql_look(x->loader, &load, &db->err);
+        db->x.rc = dr_sql_look(x->loader, &load, &db->err);
     }
 }

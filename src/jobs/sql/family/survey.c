@@ -25,7 +25,7 @@ static const char *names_of(struct family_db *db, const struct family_columns *l
     for (size_t i = 0; i < list->count; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
     }
-    return family_take(db, &text);
+    return dr_sql_keep(&db->x, &text);
 }
 
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
@@ -43,19 +43,19 @@ static const char *with_backticks(struct family_db *db, const char *sql)
             is_in_name = !is_in_name;
         }
     }
-    return family_take(db, &text);
+    return dr_sql_keep(&db->x, &text);
 }
 
 static const char *advice_of(struct family_db *db, const struct family_link *l)
 {
     const struct family_table *t = l->child;
-    enum dr_dialect engine = db->sql->engine;
+    enum dr_dialect engine = db->x.dialect;
     const char *name =
-        family_quote(db, family_text(db, "%s_%s", t->name, names_of(db, &l->from, "_")));
+        dr_sql_name(&db->x, dr_sql_format(&db->x, "%s_%s", t->name, names_of(db, &l->from, "_")));
     bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
-    const char *sql =
-        family_text(db, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
-                    engine == DR_SQL_SQLITE ? family_quote(db, t->name) : t->quoted, l->from.text);
+    const char *sql = dr_sql_format(
+        &db->x, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
+        engine == DR_SQL_SQLITE ? dr_sql_name(&db->x, t->name) : t->quoted, l->from.text);
     return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
 }
 
@@ -86,12 +86,12 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
-        const char *via = family_text(db, "%s -> %s(%s)%s", names_of(db, &l->from, ", "), t->shown,
-                                      names_of(db, &l->to, ", "),
-                                      l->is_legal      ? ", under legal hold"
-                                      : l->is_guard    ? ", could not be put back"
-                                      : l->is_boundary ? ", other tenants"
-                                                       : l->when);
+        const char *via = dr_sql_format(&db->x, "%s -> %s(%s)%s", names_of(db, &l->from, ", "),
+                                        t->shown, names_of(db, &l->to, ", "),
+                                        l->is_legal      ? ", under legal hold"
+                                        : l->is_guard    ? ", could not be put back"
+                                        : l->is_boundary ? ", other tenants"
+                                                         : l->when);
         dr_json_push(&tree->lines,
                      json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:I, s:s?, s:s*}", "depth", depth,
                                "table", l->child->shown, "parent", t->shown, "via", via, "declared",
@@ -117,8 +117,8 @@ static const char *warn_of_spellings(const struct family_model *m, const json_t 
         const struct family_column *c =
             family_column_find(m->order[i], dr_json_get_text(tenant, "column"));
         if (c != NULL) {
-            db->rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
-                                              &warning, &db->err);
+            db->x.rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
+                                                &warning, &db->err);
         }
     }
     return warning;
@@ -234,7 +234,7 @@ static void list_hidden(const struct family_model *m, struct dr_survey *s)
             struct dr_collection *c = &s->collection[s->collection_count++];
             *c = (struct dr_collection){
                 .name = dr_arena_strdup(s->arena, t->shown),
-                .rows_total = family_number(m->db, "SELECT 1 FROM %s LIMIT 1", t->quoted),
+                .rows_total = dr_sql_count(&m->db->x, "SELECT 1 FROM %s LIMIT 1", t->quoted),
                 .sight = t->described->sight};
         }
     }
@@ -248,9 +248,9 @@ static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
     for (size_t i = 0; family_ok(db) && age->condition != NULL && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->seed != NULL && t->held > 0) {
-            const char *going = family_text(db, "(%s) IN (SELECT %s FROM %s)", t->key.text,
-                                            t->key.text, family_census_chosen(m, t));
-            db->rc = dr_sql_age_find_oldest(db->server, age, going, NULL, &db->err);
+            const char *going = dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", t->key.text,
+                                              t->key.text, family_census_chosen(m, t));
+            db->x.rc = dr_sql_age_find_oldest(db->server, age, going, NULL, &db->err);
             age->condition = NULL; /* so that the plan does not search again */
         }
     }

@@ -31,9 +31,9 @@ bool family_columns_start_with(const struct family_columns *list,
 void family_columns_add(struct family_db *db, struct family_columns *list, struct family_column *c)
 {
     if (c != NULL) {
-        DR_ARRAY_GROW_IN(db->arena, list->at, list->count, list->room);
+        DR_ARRAY_GROW_IN(db->x.arena, list->at, list->count, list->room);
         list->text =
-            list->count == 0 ? c->quoted : family_text(db, "%s, %s", list->text, c->quoted);
+            list->count == 0 ? c->quoted : dr_sql_format(&db->x, "%s, %s", list->text, c->quoted);
         list->at[list->count++] = c;
     }
 }
@@ -49,7 +49,7 @@ struct family_column *family_column_need(struct family_db *db, const struct fami
 {
     struct family_column *c = family_column_find(t, name);
     if (c == NULL) {
-        family_fail(db, DR_NOT_FOUND, "%s has no column %s", t->shown, name);
+        dr_sql_fail(&db->x, DR_NOT_FOUND, "%s has no column %s", t->shown, name);
     }
     return c;
 }
@@ -66,16 +66,16 @@ static bool is_number(enum dr_dialect dialect, const struct dr_sql_column *c)
 static bool is_usable(struct family_db *db, const struct family_table *t,
                       const struct dr_sql_index *x)
 {
-    const char *methods = db->sql->engine == DR_SQL_POSTGRES ? "btree hash" : "btree rowid";
+    const char *methods = db->x.is_pg ? "btree hash" : "btree rowid";
     if (!x->is_valid || x->is_hidden || !dr_is_listed(x->method, methods)) {
         return false;
     }
-    if (x->predicate == NULL || db->sql->engine != DR_SQL_POSTGRES || x->part->column < 0) {
+    if (x->predicate == NULL || db->x.dialect != DR_SQL_POSTGRES || x->part->column < 0) {
         return x->predicate == NULL;
     }
     const struct family_column *c = &t->column[x->part->column];
-    return strcmp(x->predicate, family_text(db, "(%s IS NOT NULL)", c->name)) == 0 ||
-           strcmp(x->predicate, family_text(db, "(%s IS NOT NULL)", c->quoted)) == 0;
+    return strcmp(x->predicate, dr_sql_format(&db->x, "(%s IS NOT NULL)", c->name)) == 0 ||
+           strcmp(x->predicate, dr_sql_format(&db->x, "(%s IS NOT NULL)", c->quoted)) == 0;
 }
 
 /* The first index that can be a key becomes the key. Stored steps depend on this order. */
@@ -95,7 +95,7 @@ static void list_indexes(struct family_db *db, struct family_table *t)
             is_usable(db, t, x) ? family_alloc(db, 1, sizeof *index) : NULL;
         struct family_index **at = &t->indexes;
         while (*at != NULL &&
-               rank_of(db->sql->engine, (*at)->described) <= rank_of(db->sql->engine, x)) {
+               rank_of(db->x.dialect, (*at)->described) <= rank_of(db->x.dialect, x)) {
             at = &(*at)->next;
         }
         if (index != NULL) {
@@ -112,7 +112,7 @@ static void choose_key(struct family_db *db, struct family_table *t)
         bool is_key = x->is_unique && x->predicate == NULL;
         for (uint32_t k = 0; k < x->part_count && x->part[k].column >= 0; k++) {
             struct family_column *c = &t->column[x->part[k].column];
-            if (db->sql->engine == DR_SQL_SQLITE && c->collation == NULL) {
+            if (db->x.dialect == DR_SQL_SQLITE && c->collation == NULL) {
                 c->collation = x->part[k].collation;
             }
             c->is_indexed = true;
@@ -132,7 +132,7 @@ uint64_t family_table_stamp(struct family_db *db, const char *schema, const char
 {
     uint64_t stamp = 0;
     if (family_is_connected(db)) {
-        db->rc = dr_sql_table_stamp(db->server, schema, name, &stamp, &db->err);
+        db->x.rc = dr_sql_table_stamp(db->server, schema, name, &stamp, &db->err);
     }
     return stamp;
 }
@@ -150,7 +150,7 @@ void family_table_stamp_changing(struct family_model *m)
             dr_sqldb_catalog_expect(db->server, schema, name);
         } else {
             (void)json_object_set_new(
-                m->stamps, family_text(db, "%s.%s", schema, name),
+                m->stamps, dr_sql_format(&db->x, "%s.%s", schema, name),
                 json_integer((json_int_t)family_table_stamp(db, schema, name)));
         }
     }
@@ -164,7 +164,8 @@ static uint64_t first_stamp(struct family_model *m, const char *schema, const ch
     if (m->db->changing == NULL) {
         return m->db->commits_nothing ? 0 : family_table_stamp(m->db, schema, name);
     }
-    const json_t *stamp = json_object_get(m->stamps, family_text(m->db, "%s.%s", schema, name));
+    const json_t *stamp =
+        json_object_get(m->stamps, dr_sql_format(&m->db->x, "%s.%s", schema, name));
     return stamp != NULL ? (uint64_t)json_integer_value(stamp) : UINT64_MAX;
 }
 
@@ -173,8 +174,8 @@ struct dr_sql_table *family_describe(struct family_db *db, const char *schema, c
 {
     struct dr_sql_table *described = NULL;
     if (family_is_connected(db)) {
-        db->rc = dr_sql_table_read(db->server, schema, name, facts, &described, &db->err);
-        db->rc = db->rc == DR_NOT_FOUND ? DR_OK : db->rc;
+        db->x.rc = dr_sql_table_read(db->server, schema, name, facts, &described, &db->err);
+        db->x.rc = db->x.rc == DR_NOT_FOUND ? DR_OK : db->x.rc;
     }
     return described;
 }
@@ -199,16 +200,17 @@ static struct family_table *add_table(struct family_model *m, struct dr_sql_tabl
     struct family_table *t = family_alloc(db, 1, sizeof *t);
     struct family_column *column = family_alloc(db, described->column_count + 1, sizeof *column);
     if (m->table_count == FAMILY_TABLES_MAX) {
-        family_fail(db, DR_REFUSED, "the job reaches more than %d tables", FAMILY_TABLES_MAX);
+        dr_sql_fail(&db->x, DR_REFUSED, "the job reaches more than %d tables", FAMILY_TABLES_MAX);
         return NULL;
     }
     *t = (struct family_table){
         .described = described,
         .schema = schema,
         .name = name,
-        .quoted = family_text(db, "%s%s.%s", described->heirs.count > 0 ? "ONLY " : "",
-                              family_quote(db, schema), family_quote(db, name)),
-        .shown = strcmp(schema, m->database) == 0 ? name : family_text(db, "%s.%s", schema, name),
+        .quoted = dr_sql_format(&db->x, "%s%s.%s", described->heirs.count > 0 ? "ONLY " : "",
+                                dr_sql_name(&db->x, schema), dr_sql_name(&db->x, name)),
+        .shown =
+            strcmp(schema, m->database) == 0 ? name : dr_sql_format(&db->x, "%s.%s", schema, name),
         .number = m->table_count,
         .column = column,
     };
@@ -237,10 +239,10 @@ struct family_table *family_table_find(struct family_model *m, const char *schem
     struct dr_sql_table *described = family_describe(db, schema, name, DR_SQL_FOR_GUARDS);
     t = described == NULL ? NULL : family_table_known(m, schema, described->listed_name);
     if (described != NULL && t == NULL) {
-        struct dr_arena *scratch = db->arena;
-        db->arena = m->arena;
+        struct dr_arena *scratch = db->x.arena;
+        db->x.arena = m->arena;
         t = add_table(m, described);
-        db->arena = scratch;
+        db->x.arena = scratch;
     }
     if (t != NULL && t->described == described) {
         t->stamp = stamp;
@@ -252,13 +254,23 @@ struct family_table *family_table_find(struct family_model *m, const char *schem
 
 struct family_rows family_table_names(const struct family_model *m, const char *column)
 {
+    static const char *const query[] = {
+        [DR_SQL_MARIADB] =
+            "SELECT DISTINCT table_name FROM information_schema.columns WHERE table_schema = "
+            "? AND ? IN ('', column_name) ORDER BY 1",
+        [DR_SQL_POSTGRES] =
+            "SELECT DISTINCT relname FROM pg_class c JOIN pg_namespace n ON n.oid = "
+            "relnamespace JOIN pg_attribute ON attrelid = c.oid WHERE nspname = ? AND "
+            "?::text IN ('', attname::text) AND attnum > 0 AND relkind IN ('r', 'p') AND NOT "
+            "relispartition ORDER BY 1",
+        [DR_SQL_SQLITE] =
+            "SELECT DISTINCT t.name FROM pragma_table_list t, pragma_table_xinfo(t.name) c WHERE "
+            "t.schema = ? AND t.type = 'table' AND ? COLLATE NOCASE IN ('', c.name) ORDER BY 1",
+    };
     struct family_rows rows = {0};
-    const char *const texts[] = {m->database, column};
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        family_bind(m->db, &(struct dr_value){
-                               .type = DR_V_TEXT, .data = texts[i], .len = strlen(texts[i])});
-    }
-    family_rows_read(m->db, &rows, m->db->sql->tables);
+    dr_sql_bind_text(&m->db->x, m->database);
+    dr_sql_bind_text(&m->db->x, column);
+    family_rows_read(m->db, &rows, query[m->db->x.dialect]);
     for (size_t i = 0; i < rows.count && i < FAMILY_TABLES_MAX; i++) {
         dr_sqldb_catalog_expect(m->db->server, m->database, family_cell(rows.at[i]));
     }

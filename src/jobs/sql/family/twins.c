@@ -68,7 +68,7 @@ static void survey_section(struct family_restorer *x, struct family_section *s)
 bool family_twins_are_scattered(struct family_run *r, const struct family_entry *e)
 {
     const char *chosen = dr_json_get_text(r->job, "table"); /* NULL: any table may be */
-    if (r->db.sql->engine != DR_SQL_SQLITE) {
+    if (r->db.x.dialect != DR_SQL_SQLITE) {
         return false;
     }
     const struct family_sections all = family_sections_parse(&r->db, e->manifest);
@@ -98,7 +98,7 @@ static bool survey_frame(struct family_run *r, const struct family_entry *e)
 
 static const char *document_of(struct family_run *r)
 {
-    return family_text(&r->db, DR_DOCUMENTS_OF_OP "twins.json", (long long)r->lease->op_id);
+    return dr_sql_format(&r->db.x, DR_DOCUMENTS_OF_OP "twins.json", (long long)r->lease->op_id);
 }
 
 /* The counts are kept by hashes of rows, so an encrypted operation seals them. */
@@ -118,12 +118,13 @@ static json_t *seal_left(const struct dr_cipher_key *key, json_t *left)
 static void open_left(struct family_run *r, json_t **saved)
 {
     DR_AUTO(free) char *text = NULL;
-    r->db.rc = dr_cipher_open_text(&r->lease->key, "list of twins",
-                                   dr_json_get_text(*saved, "sealed"), &text, &r->db.err);
+    r->db.x.rc = dr_cipher_open_text(&r->lease->key, "list of twins",
+                                     dr_json_get_text(*saved, "sealed"), &text, &r->db.err);
     json_decref(*saved);
     *saved = NULL;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
+        r->db.x.rc =
+            dr_json_parse_upto("twins", text, strlen(text), strlen(text), saved, &r->db.err);
     }
 }
 
@@ -132,7 +133,7 @@ static bool load_left(struct family_run *r)
 {
     DR_AUTO(json) json_t *saved = NULL;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
+        r->db.x.rc = dr_queue_load_document(r->env->queue, document_of(r), &saved, &r->db.err);
     }
     if (saved != NULL && r->lease->key.is_set) {
         open_left(r, &saved);
@@ -154,7 +155,7 @@ static void save_left(struct family_run *r)
     saved = seal_left(&r->lease->key, saved);
     DR_AUTO(free) char *text = saved == NULL ? NULL : dr_json_text(saved);
     if (family_have(&r->db, text != NULL) && family_ok(&r->db)) {
-        r->db.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
+        r->db.x.rc = dr_queue_save_document(r->env->queue, document_of(r), text, &r->db.err);
     }
     json_decref(saved);
 }

@@ -135,7 +135,7 @@ void family_each_frame(struct family_run *r,
     for (uint64_t n = r->frame_count;
          is_wanted && family_ok(&r->db) && n-- > (uint64_t)r->state.first_frame;) {
         struct family_entry e = meet_frame(r, n);
-        dr_arena_reset(r->db.arena);
+        dr_arena_reset(r->db.x.arena);
         is_wanted = e.manifest == NULL || visit(r, &e);
         json_decref(e.manifest);
     }
@@ -323,14 +323,14 @@ static void await_earlier_worker(struct family_run *r)
     struct family_db *db = &r->db;
     uint64_t id =
         dr_fnv1a((uint64_t)r->lease->step_id, &r->state.started_at, sizeof r->state.started_at);
-    if (db->sql->engine == DR_SQL_POSTGRES) {
-        family_number(db, "SELECT pg_advisory_xact_lock(%" PRId64 ")", (int64_t)(id >> 1));
-    } else if (db->sql->engine == DR_SQL_MARIADB && !r->walk.lacks_named_locks && family_ok(db)) {
-        bool is_ours = family_number(db, "SELECT GET_LOCK('drover %" PRIx64 "', 10)", id) == 1;
+    if (db->x.is_pg) {
+        dr_sql_count(&db->x, "SELECT pg_advisory_xact_lock(%" PRId64 ")", (int64_t)(id >> 1));
+    } else if (db->x.dialect == DR_SQL_MARIADB && !r->walk.lacks_named_locks && family_ok(db)) {
+        bool is_ours = dr_sql_count(&db->x, "SELECT GET_LOCK('drover %" PRIx64 "', 10)", id) == 1;
         if (!family_ok(db) && dr_sqldb_is_alive(db->server)) { /* as on Galera */
             r->walk.lacks_named_locks = family_result(db, NULL) != DR_OK;
         } else if (!is_ours) {
-            family_fail(db, DR_BUSY, "an earlier connection of this rollback is still at work");
+            dr_sql_fail(&db->x, DR_BUSY, "an earlier connection of this rollback is still at work");
         }
     }
 }
@@ -339,17 +339,17 @@ static void commit(struct family_run *r)
 {
     struct family_db *db = &r->db;
     if (family_ok(db)) {
-        db->rc = dr_fault_pass("family.changed", &db->err);
+        db->x.rc = dr_fault_pass("family.changed", &db->err);
     }
     if (family_ok(db)) {
-        db->rc = r->env->still_mine(r->env->arg, &db->err);
+        db->x.rc = r->env->still_mine(r->env->arg, &db->err);
     }
     family_commit(db);
     if (family_ok(db)) {
-        db->rc = dr_fault_pass("family.committed", &db->err);
+        db->x.rc = dr_fault_pass("family.committed", &db->err);
     }
-    if (db->sql->engine == DR_SQL_MARIADB && !r->walk.lacks_named_locks) {
-        family_exec(db, "DO RELEASE_ALL_LOCKS()");
+    if (db->x.dialect == DR_SQL_MARIADB && !r->walk.lacks_named_locks) {
+        dr_sql_exec(&db->x, "DO RELEASE_ALL_LOCKS()");
     }
 }
 
@@ -379,7 +379,7 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     struct dr_str *lines = &r->env->undo->lines;
     const struct family_walk before = r->walk;
     const size_t listed_bytes = lines->len;
-    bool may_defer = db->sql->engine == DR_SQL_POSTGRES;
+    bool may_defer = db->x.is_pg;
     uint64_t awaiting = 0;
     family_set(db, may_defer ? "SAVEPOINT frame" : NULL);
     struct family_sections all = restore_chosen(r, e, &awaiting);
@@ -388,15 +388,15 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     if (!may_defer || !family_ok(db)) {
         return all;
     }
-    family_exec(db, "SAVEPOINT deferred");
-    family_exec(db, "SET CONSTRAINTS ALL IMMEDIATE");
+    dr_sql_exec(&db->x, "SAVEPOINT deferred");
+    dr_sql_exec(&db->x, "SET CONSTRAINTS ALL IMMEDIATE");
     if (!family_is_refusal(db)) {
         family_set(db, is_writing(r) ? NULL : "ROLLBACK TO SAVEPOINT deferred");
-        family_exec(db, "RELEASE SAVEPOINT frame");
+        dr_sql_exec(&db->x, "RELEASE SAVEPOINT frame");
         return all;
     }
     (void)family_result(db, NULL);
-    family_exec(db, "ROLLBACK TO SAVEPOINT frame");
+    dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT frame");
     memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
     if (lines->len > listed_bytes) {
         lines->len = listed_bytes;
@@ -405,7 +405,7 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     r->restorer.checks_at_once = true;
     all = restore_chosen(r, e, &awaiting);
     r->restorer.checks_at_once = false;
-    family_exec(db, "RELEASE SAVEPOINT frame");
+    dr_sql_exec(&db->x, "RELEASE SAVEPOINT frame");
     return all;
 }
 
@@ -468,7 +468,7 @@ static uint64_t try_frames(struct family_run *r)
     for (unsigned frames = 0;
          family_ok(&r->db) && !is_at_end(r) && rows < TRIED_ROWS_MAX && frames < TRIED_FRAMES_MAX;
          frames++) {
-        dr_arena_reset(r->db.arena);
+        dr_arena_reset(r->db.x.arena);
         rows += step(r, false);
         r->walk.position++;
     }
@@ -494,7 +494,7 @@ static void resume(struct family_run *r)
     struct dr_undo *undo = r->env->undo;
     struct dr_progress_mark *m = &r->lease->mark;
     while (family_ok(&r->db) && r->walk.position < m->undo_position && !is_at_end(r)) {
-        dr_arena_reset(r->db.arena);
+        dr_arena_reset(r->db.x.arena);
         (void)step(r, true);
         r->walk.position++;
     }
@@ -504,10 +504,10 @@ static void resume(struct family_run *r)
     }
     undo->is_repeat_possible = true;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_undo_resume(undo, m->undo_position, &r->db.err);
+        r->db.x.rc = dr_undo_resume(undo, m->undo_position, &r->db.err);
     }
     if (family_ok(&r->db) && m->conflicts + m->misfits + m->damaged > 0) {
-        r->db.rc = dr_undo_recall(undo, recall_line, r, &r->db.err);
+        r->db.x.rc = dr_undo_recall(undo, recall_line, r, &r->db.err);
     }
 }
 
@@ -522,14 +522,14 @@ void family_undo_open(struct family_run *r)
     r->restorer.arg = r;
     r->restorer.earlier = json_object();
     if (family_ok(db) && is_writing(r) && !is_restore) {
-        db->rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
+        db->x.rc = dr_certificate_withdraw(r->env->queue, r->lease->op_id, &db->err);
     }
     bool has_end = family_journal_inspect(r);
     if (is_comparing && !is_restore) {
         return;
     }
     if (family_ok(db)) {
-        db->rc = dr_step_reopen_frames(r->env, r->lease, r->reader, &db->err);
+        db->x.rc = dr_step_reopen_frames(r->env, r->lease, r->reader, &db->err);
     }
     if (has_end && !r->state.is_undo && !is_restore && m->undo_position == 0) {
         begin_first_round(r, family_journal_is_last_void(r));
@@ -568,7 +568,7 @@ bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
     memset(w->rejected, 0, sizeof w->rejected);
     w->undone = w->written = 0;
     if (family_ok(&r->db)) {
-        r->db.rc = dr_later_look(r->env, r->lease, &r->db.err);
+        r->db.x.rc = dr_later_look(r->env, r->lease, &r->db.err);
     }
     if (!is_last) {
         report->read = is_writing(r) ? step(r, false) : try_frames(r);
@@ -579,7 +579,7 @@ bool family_undo_batch(struct family_run *r, struct dr_step_report *report)
         list_gap(r, NULL);
     }
     if (family_ok(&r->db)) {
-        r->db.rc = dr_undo_save(r->env->undo, &r->db.err);
+        r->db.x.rc = dr_undo_save(r->env->undo, &r->db.err);
     }
     if (!family_ok(&r->db)) {
         dr_undo_discard(r->env->undo);

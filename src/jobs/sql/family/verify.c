@@ -17,8 +17,8 @@ enum { WHEN_BYTES = 40, KEYS_PER_BATCH = 2500 };
 
 static void check_keys(struct family_run *r, const struct family_rows *keys)
 {
-    uint64_t present = family_number(&r->db, "SELECT count(*) FROM %s WHERE %s",
-                                     keys->table->quoted, family_by_key(&r->db, keys));
+    uint64_t present = dr_sql_count(&r->db.x, "SELECT count(*) FROM %s WHERE %s",
+                                    keys->table->quoted, family_by_key(&r->db, keys));
     r->present += present;
     r->matching += present > 0 ? family_keys_matching(r, keys) : 0;
 }
@@ -31,7 +31,7 @@ static void check_sight(struct family_run *r, const struct family_table *t, bool
     const bool is_chosen =
         moment != NULL && t == family_model_table(r->model, dr_json_get_text(r->job, "table"));
     if (t->described->has_row_security && (is_chosen || had_rows) && family_ok(&r->db)) {
-        r->db.rc =
+        r->db.x.rc =
             dr_sql_sight_check(r->db.server, t->described, is_chosen ? moment : NULL, &r->db.err);
     }
 }
@@ -43,7 +43,8 @@ static uint64_t count_selected(const struct family_model *m)
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->seed != NULL) {
-            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
+            count +=
+                dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted, t->seed);
         }
     }
     family_leave_zone(m->db, m->zone);
@@ -58,8 +59,8 @@ static uint64_t count_passed_over(const struct family_model *m)
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         if (t->seed != NULL && t->key.count == 0 && t->described->may_hide_rows) {
-            count += family_number(m->db, "SELECT count(*) FROM %s WHERE %s", t->quoted,
-                                   family_erasable(m->db, t, t->seed));
+            count += dr_sql_count(&m->db->x, "SELECT count(*) FROM %s WHERE %s", t->quoted,
+                                  family_erasable(m->db, t, t->seed));
         }
     }
     return count;
@@ -85,7 +86,7 @@ static json_t *head_json(const struct family_run *r)
 {
     char when[WHEN_BYTES];
     const json_t *tenant = json_object_get(r->job, "tenant");
-    const char *schema = r->db.sql->engine == DR_SQL_POSTGRES ? r->model->database : NULL;
+    const char *schema = r->db.x.is_pg ? r->model->database : NULL;
     const char *database =
         schema != NULL ? dr_sqldb_info(r->db.server)->database : r->model->database;
     const bool is_private = dr_uid_is_private(r->lease->op_uid);
@@ -124,7 +125,7 @@ static uint64_t count_remaining(struct family_run *r, uint64_t *held_out)
     }
     *held_out = family_legal_total(m);
     if (family_ok(&r->db)) {
-        r->db.rc = dr_queue_note_held(r->env->queue, r->lease, *held_out, &r->db.err);
+        r->db.x.rc = dr_queue_note_held(r->env->queue, r->lease, *held_out, &r->db.err);
     }
     return free_rows < r->matching ? free_rows : r->matching;
 }
@@ -178,12 +179,12 @@ static void certify(struct family_run *r, struct dr_step_report *report)
     }
     dr_json_put(&facts, "tables", tables_json(r));
     if (family_have(&r->db, facts != NULL) && family_ok(&r->db) && !r->model->is_whole) {
-        r->db.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
+        r->db.x.rc = dr_certificate_write(r->env->queue, r->lease->op_id, facts, &r->db.err);
     }
     dr_fault_mark("family.certified");
     if (!is_verified) {
-        family_fail(
-            &r->db, DR_CONFLICT,
+        dr_sql_fail(
+            &r->db.x, DR_CONFLICT,
             "the purge could not be verified: %" PRIu64 " chosen rows and %" PRIu64
             " orphans remain, because kept rows depend on them now, row security keeps them, "
             "or the server has lost commits; stop this operation and run the job again",
@@ -196,10 +197,10 @@ static bool is_certified(struct family_run *r)
     DR_AUTO(json) json_t *facts = NULL;
     if (r->model->is_whole) { /* it gets no certificate, but its keys are gone */
         (void)family_keys_at_end(r);
-        return (r->db.rc == DR_NOT_FOUND || r->db.rc == DR_CORRUPT) &&
+        return (r->db.x.rc == DR_NOT_FOUND || r->db.x.rc == DR_CORRUPT) &&
                family_result(&r->db, NULL) != DR_OK;
     }
-    r->db.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
+    r->db.x.rc = dr_certificate_read(r->env->queue, r->lease->op_id, &facts, &r->db.err);
     return dr_json_get_flag(facts, "verified");
 }
 
@@ -222,10 +223,10 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
         certify(r, report);
     }
     if (!r->with_archive && family_ok(&r->db)) {
-        r->db.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
-        if (r->db.rc == DR_REFUSED) { /* Object Lock; expiry removes the rest */
+        r->db.x.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
+        if (r->db.x.rc == DR_REFUSED) { /* Object Lock; expiry removes the rest */
             dr_err_clear(&r->db.err);
-            r->db.rc = DR_OK;
+            r->db.x.rc = DR_OK;
         }
     }
     return true;

@@ -87,14 +87,15 @@ static json_t *find_linked(struct family_db *db, const char *schema, struct link
 
 static bool has_row(struct family_db *db, const struct family_table *t, const char *condition)
 {
-    return family_number(db, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, condition) > 0;
+    return dr_sql_count(&db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, condition) > 0;
 }
 
 /* Refuses a table that could not be emptied. */
 static void guard_whole(struct family_db *db, const json_t *job, const struct family_table *t)
 {
-    if (t->restorable.sql != NULL && has_row(db, t, family_text(db, "NOT %s", t->restorable.sql))) {
-        family_fail(db, DR_REFUSED,
+    if (t->restorable.sql != NULL &&
+        has_row(db, t, dr_sql_format(&db->x, "NOT %s", t->restorable.sql))) {
+        dr_sql_fail(&db->x, DR_REFUSED,
                     "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
                     t->shown, t->restorable.reason, t->restorable.remedy);
     }
@@ -102,10 +103,10 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
         if (l->action == FAMILY_KEEP && !l->is_guard &&
             (dr_json_get_flag(job, "drop_when_empty") ||
              has_row(db, l->child,
-                     family_text(db, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
-                                 t->quoted)))) {
-            family_fail(
-                db, DR_REFUSED,
+                     dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
+                                   t->quoted)))) {
+            dr_sql_fail(
+                &db->x, DR_REFUSED,
                 "%s refers to %s but is not part of this job; name it with --collection, or "
                 "remove its %s first",
                 l->child->shown, t->shown,

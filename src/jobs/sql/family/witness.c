@@ -30,7 +30,7 @@ static void add_equal(const struct family_column *c, const struct dr_value *v, s
 static bool is_comparable(const struct family_db *db, const struct dr_sql_column *c,
                           const struct dr_value *v)
 {
-    bool is_opaque = db->sql->engine == DR_SQL_MARIADB &&
+    bool is_opaque = db->x.dialect == DR_SQL_MARIADB &&
                      (c->logical == DR_LOGICAL_JSON || c->logical == DR_LOGICAL_OTHER);
     return !c->is_generated && !c->is_rowid && !is_opaque && v->type != DR_V_REAL &&
            (v->type <= DR_V_INT || v->len <= VALUE_BYTES_MAX);
@@ -70,7 +70,7 @@ void family_witness_offer(struct family_run *r, const struct family_table *t,
         }
     }
     /* As a value, because SQLite's texts need not be UTF-8. A count of -1 is still to be made. */
-    const char *text = family_take(&r->db, &sql);
+    const char *text = dr_sql_keep(&r->db.x, &sql);
     const struct dr_value query = {.type = DR_V_TEXT, .data = text, .len = strlen(text)};
     dr_json_push(&r->frame.witnesses,
                  json_pack("[o, i]", dr_value_to_json(&query), family_has_own_key(t) ? 0 : -1));
@@ -80,10 +80,10 @@ static json_int_t ask(struct family_db *db, const json_t *witness, const char *l
 {
     struct dr_value query = {0};
     if (family_ok(db)) {
-        db->rc = dr_value_from_json(json_array_get(witness, 0), db->arena, &query, &db->err);
+        db->x.rc = dr_value_from_json(json_array_get(witness, 0), db->x.arena, &query, &db->err);
     }
-    return (json_int_t)family_query(db, NULL, NULL, "%.*s%s", (int)query.len, family_cell(&query),
-                                    lock);
+    dr_sql_number(&db->x, "%.*s%s", (int)query.len, family_cell(&query), lock);
+    return (json_int_t)db->x.count;
 }
 
 void family_witness_complete(struct family_run *r)
@@ -104,8 +104,9 @@ bool family_witness_says_committed(struct family_db *db, const json_t *witnesses
     for (size_t i = 0; is_gone && family_ok(db) && i < json_array_size(witnesses); i++) {
         const json_t *witness = json_array_get(witnesses, i);
         family_begin(db);
-        is_gone = ask(db, witness, db->sql->lock) <= json_integer_value(json_array_get(witness, 1));
-        if (db->rc == DR_NOT_FOUND || db->rc == DR_INPUT || family_is_refusal(db)) {
+        is_gone = ask(db, witness, db->x.syntax->delete_lock) <=
+                  json_integer_value(json_array_get(witness, 1));
+        if (db->x.rc == DR_NOT_FOUND || db->x.rc == DR_INPUT || family_is_refusal(db)) {
             (void)family_result(db, NULL);
         }
         family_rollback(db);
@@ -128,7 +129,7 @@ static void probe_section(struct family_restorer *x, const struct family_section
         tally->absent += row->outcome != DR_ROW_SAME && !is_changed;
     }
     if (family_ok(db)) {
-        db->rc = dr_sql_batch_add_witnesses(db->server, &part, db->arena, tally, &db->err);
+        db->x.rc = dr_sql_batch_add_witnesses(db->server, &part, db->x.arena, tally, &db->err);
     }
 }
 
@@ -158,7 +159,7 @@ bool family_witness_finds_all(struct family_run *r, uint64_t n)
     struct dr_err err = {0};
     const enum dr_code rc = family_ok(&r->db) ? probe_frame(r, n, &tally, &err) : DR_OK;
     if (rc != DR_OK && dr_code_retry(rc) != DR_RETRY_NEVER) {
-        family_fail(&r->db, rc, "%s", err.msg);
+        dr_sql_fail(&r->db.x, rc, "%s", err.msg);
     }
     return rc == DR_OK && tally.absent == 0 && tally.witnesses > 0;
 }
@@ -169,7 +170,7 @@ void family_witness_judge(struct family_run *r)
     struct dr_err err = {0};
     const enum dr_code rc = family_ok(&r->db) ? dr_step_judge_frames(&doubt, &err) : DR_OK;
     if (rc != DR_OK) {
-        family_fail(&r->db, rc, "%s", err.msg);
+        dr_sql_fail(&r->db.x, rc, "%s", err.msg);
     }
 }
 
