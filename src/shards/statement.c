@@ -59,7 +59,7 @@ struct dr_sql_token admin_altered_table(const struct admin_script *x, const char
 
 bool admin_has_word(const struct admin_script *x, const char *statement, const char *words)
 {
-    return dr_sql_scan_has_word(x->sql.dialect, statement, words);
+    return dr_sql_scan_find(x->sql.dialect, statement, words) != NULL;
 }
 
 bool admin_replaces_table(const struct admin_script *x, const char *statement, bool is_spider)

@@ -11,6 +11,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqlcover.h"
+#include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 
 enum { LEVELS_MAX = 8 };
@@ -45,36 +46,26 @@ struct key {
 
 /* ---- the text of bounds ---- */
 
-static const char *skip_quoted(const char *at, bool has_escapes)
-{
-    const char quote = *at++;
-    while (*at != '\0' && *at != quote) {
-        at += has_escapes && quote == '\'' && *at == '\\' && at[1] != '\0' ? 2 : 1;
-    }
-    return at + (*at != '\0');
-}
-
 /* The next comma or closing parenthesis of this level, or the end. */
-static const char *skip_item(const char *at, bool has_escapes)
+static const char *skip_item(const char *at, enum dr_dialect dialect)
 {
     for (int depth = 0; *at != '\0' && (depth > 0 || (*at != ',' && *at != ')'));) {
         depth += (*at == '(') - (*at == ')');
-        at = strchr("'\"`", *at) != NULL ? skip_quoted(at, has_escapes) : at + 1;
+        at += dr_sql_scan_bytes(dialect, at);
     }
     return at;
 }
 
 const char **partition_split(struct dr_partition *p, const char *at)
 {
-    const bool has_escapes = !p->store->is_pg;
     size_t count = 0;
-    for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, has_escapes)) {
+    for (const char *end = at; *end == '(' || *end == ','; end = skip_item(end + 1, p->x.dialect)) {
         count++;
     }
     const char **item = dr_arena_alloc(p->x.arena, (count + 1) * sizeof *item);
     for (size_t i = 0; i < count; i++) {
         const char *from = at + 1 + strspn(at + 1, " \n");
-        at = skip_item(from, has_escapes);
+        at = skip_item(from, p->x.dialect);
         item[i] = dr_sql_format(&p->x, "%.*s", (int)(at - from), from);
     }
     item[count] = NULL;

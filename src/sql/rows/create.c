@@ -9,8 +9,6 @@
 
 #include "base/words.h"
 
-enum engine { POSTGRES, MARIADB, MYSQL, SQLITE, UNKNOWN };
-
 enum {
     WORDS_BYTES = 64,
     /* Limits of MariaDB and MySQL. */
@@ -72,21 +70,6 @@ static const struct {
     [DR_LOGICAL_JSON] = {"json", "longtext", "TEXT"},
     [DR_LOGICAL_UUID] = {"uuid", "char(36)", "TEXT"},
 };
-
-static enum engine engine_of(const char *name)
-{
-    static const char *const names[] = {"postgresql", "mariadb", "mysql", "sqlite"};
-    enum engine e = POSTGRES;
-    while (e < UNKNOWN && (name == NULL || strcmp(name, names[e]) != 0)) {
-        e++;
-    }
-    return e;
-}
-
-static bool is_mariadb_family(enum engine e)
-{
-    return e == MARIADB || e == MYSQL;
-}
 
 static bool is_one_of(const char *word, size_t length, const char *list)
 {
@@ -221,7 +204,7 @@ struct choice {
 
 struct creation {
     const struct dr_sql_create *create;
-    enum engine from, to;
+    enum dr_dialect to;
     bool is_wide; /* MariaDB: the row would be too long with its VARCHARs */
 };
 
@@ -231,15 +214,21 @@ static void choose(struct choice *out, const char *type)
     out->length = strlen(type);
 }
 
+static bool is_from(const struct creation *x, enum dr_dialect dialect)
+{
+    enum dr_dialect from = dialect;
+    return dr_sql_find_dialect(x->create->from_engine, &from) && from == dialect;
+}
+
 /* The logical type, as far as other engines can rely on it. */
 static enum dr_logical_type portable_type(const struct creation *x, const struct dr_sql_column *c,
                                           const struct simple_type *t)
 {
-    if (is_mariadb_family(x->from) && c->logical == DR_LOGICAL_OTHER &&
+    if (is_from(x, DR_SQL_MARIADB) && c->logical == DR_LOGICAL_OTHER &&
         (has_words(t, mariadb_shapes) || has_words(t, "geomcollection|vector"))) {
         return DR_LOGICAL_BINARY;
     }
-    if (is_mariadb_family(x->from) && c->logical == DR_LOGICAL_TIME) {
+    if (is_from(x, DR_SQL_MARIADB) && c->logical == DR_LOGICAL_TIME) {
         return DR_LOGICAL_TEXT; /* up to 838 hours, and negative */
     }
     return c->logical;
@@ -258,10 +247,10 @@ static void choose_postgres(const struct creation *x, const struct dr_sql_column
     bool is_built_in =
         (has_words(&t, postgres_types) && (*rest == '\0' || strcmp(rest, "[]") == 0)) ||
         (t.length == 0 && is_one_of(rest, strlen(rest), "\"char\"|\"char\"[]|\"bit\"|\"bit\"[]"));
-    if (x->from == POSTGRES && c->type != NULL &&
+    if (is_from(x, DR_SQL_POSTGRES) && c->type != NULL &&
         (is_built_in || (x->create->has_user_types && is_user_type(c->type)))) {
         choose(out, c->type);
-    } else if (is_mariadb_family(x->from) && is_huge_integer(&t)) {
+    } else if (is_from(x, DR_SQL_MARIADB) && is_huge_integer(&t)) {
         choose(out, "numeric(20)");
     } else {
         choose(out, general_types[portable_type(x, c, &t)].postgres);
@@ -272,7 +261,7 @@ static void choose_sqlite(const struct creation *x, const struct dr_sql_column *
                           struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    bool is_plain = x->from == SQLITE && c->type != NULL && c->type[t.length] == '\0' &&
+    bool is_plain = is_from(x, DR_SQL_SQLITE) && c->type != NULL && c->type[t.length] == '\0' &&
                     strstr(c->type, ") ") == NULL;
     for (const char *word = t.words; is_plain && *word != '\0';) {
         size_t length = strcspn(word, " ");
@@ -280,7 +269,7 @@ static void choose_sqlite(const struct creation *x, const struct dr_sql_column *
         word += length + (word[length] == ' ');
     }
     /* A column without a type keeps every value as it is. */
-    bool is_untyped = x->from == SQLITE || c->type == NULL || is_huge_integer(&t);
+    bool is_untyped = is_from(x, DR_SQL_SQLITE) || c->type == NULL || is_huge_integer(&t);
     choose(out, is_plain     ? c->type
                 : is_untyped ? ""
                              : general_types[portable_type(x, c, &t)].sqlite);
@@ -294,16 +283,17 @@ static bool is_mariadb_type(const struct creation *x, const struct simple_type *
     }
     return has_words(t, mariadb_fixed) || has_words(t, mariadb_sized) ||
            has_words(t, mariadb_long) || has_words(t, mariadb_shapes) ||
-           (x->from == x->to && has_words(t, "json|uuid|inet4|inet6|geomcollection|vector"));
+           (dr_is_same_text(x->create->from_engine, x->create->to_engine) &&
+            has_words(t, "json|uuid|inet4|inet6|geomcollection|vector"));
 }
 
 static void choose_mariadb_type(const struct creation *x, const struct dr_sql_column *c,
                                 struct choice *out)
 {
     struct simple_type t = read_simple(c->type);
-    bool is_own = is_mariadb_family(x->from) && c->type != NULL;
+    bool is_own = is_from(x, DR_SQL_MARIADB) && c->type != NULL;
     bool is_sized =
-        x->from == POSTGRES && c->type != NULL && c->type[t.length] == '\0' && t.size > 0;
+        is_from(x, DR_SQL_POSTGRES) && c->type != NULL && c->type[t.length] == '\0' && t.size > 0;
     if (is_own && is_member_list(c->type)) {
         choose(out, c->type);
     } else if (is_own && is_mariadb_type(x, &t)) { /* without a comment such as COMPRESSED */
@@ -327,7 +317,7 @@ static void choose_mariadb(const struct creation *x, const struct dr_sql_column 
     choose_mariadb_type(x, c, out);
     struct simple_type t = read_simple(out->type);
     bool is_text = has_words(&t, "char|varchar|tinytext|text|mediumtext|longtext|enum|set");
-    bool has_charset = is_mariadb_family(x->from) && c->charset != NULL && c->charset[0] != '\0' &&
+    bool has_charset = is_from(x, DR_SQL_MARIADB) && c->charset != NULL && c->charset[0] != '\0' &&
                        c->charset[strspn(c->charset, name_characters)] == '\0';
     out->charset = !is_text ? NULL : has_charset ? c->charset : "utf8mb4";
     out->is_sized = has_words(&t, mariadb_sized);
@@ -344,9 +334,9 @@ static void choose_type(const struct creation *x, const struct dr_sql_column *c,
                         struct choice *out)
 {
     *out = (struct choice){0};
-    if (x->to == POSTGRES) {
+    if (x->to == DR_SQL_POSTGRES) {
         choose_postgres(x, c, out);
-    } else if (x->to == SQLITE) {
+    } else if (x->to == DR_SQL_SQLITE) {
         choose_sqlite(x, c, out);
     } else {
         choose_mariadb(x, c, is_key, out);
@@ -376,10 +366,10 @@ static void add_charset(const struct creation *x, const struct choice *type, boo
         return;
     }
     dr_str_addf(sql, " COLLATE %s%s_bin", type->charset,
-                !keeps_spaces                           ? ""
-                : x->to == MARIADB                      ? "_nopad"
-                : strcmp(type->charset, "utf8mb4") == 0 ? "_0900"
-                                                        : "");
+                !keeps_spaces                                  ? ""
+                : strcmp(x->create->to_engine, "mariadb") == 0 ? "_nopad"
+                : strcmp(type->charset, "utf8mb4") == 0        ? "_0900"
+                                                               : "");
 }
 
 static void add_column(const struct creation *x, uint32_t at, struct dr_str *sql)
@@ -394,7 +384,7 @@ static void add_column(const struct creation *x, uint32_t at, struct dr_str *sql
     if (type.charset != NULL) {
         add_charset(x, &type, is_key, sql);
     }
-    if (is_mariadb_family(x->to) && !is_key && dr_starts_with(type.type, "timestamp")) {
+    if (x->to == DR_SQL_MARIADB && !is_key && dr_starts_with(type.type, "timestamp")) {
         dr_str_add(sql, " NULL"); /* or it may get a default and ON UPDATE */
     }
 }
@@ -407,7 +397,7 @@ static bool add_key(const struct creation *x, struct dr_str *sql)
     long share = KEY_BYTES_MAX / (long)shape->key.count;
     long bytes = 0;
     struct choice type;
-    for (uint32_t k = 0; is_mariadb_family(x->to) && k < shape->key.count; k++) {
+    for (uint32_t k = 0; x->to == DR_SQL_MARIADB && k < shape->key.count; k++) {
         choose_type(x, &shape->column[shape->key.at[k]], true, &type);
         bytes += type.bytes == 0 ? KEY_BYTES_MAX + 1 : type.bytes;
     }
@@ -430,7 +420,7 @@ static bool add_key(const struct creation *x, struct dr_str *sql)
 static bool is_too_wide(const struct creation *x)
 {
     long bytes = 0;
-    for (uint32_t i = 0; is_mariadb_family(x->to) && i < x->create->shape->column_count; i++) {
+    for (uint32_t i = 0; x->to == DR_SQL_MARIADB && i < x->create->shape->column_count; i++) {
         struct choice type;
         choose_type(x, &x->create->shape->column[i], false, &type);
         bytes += type.bytes == 0 ? FIXED_BYTES : type.bytes;
@@ -441,10 +431,9 @@ static bool is_too_wide(const struct creation *x)
 enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str *sql,
                                struct dr_err *err)
 {
-    struct creation x = {create, engine_of(create->from_engine), engine_of(create->to_engine),
-                         false};
+    struct creation x = {.create = create};
     const char *comma = "";
-    if (x.to == UNKNOWN) {
+    if (!dr_sql_find_dialect(create->to_engine, &x.to)) {
         return dr_fail(err, DR_INPUT,
                        "tables can be created in PostgreSQL, MariaDB, MySQL and SQLite only");
     }
@@ -467,10 +456,10 @@ enum dr_code dr_sql_add_create(const struct dr_sql_create *create, struct dr_str
         return dr_fail(err, DR_INPUT, "table %s would have no columns", create->table);
     }
     const bool has_key = create->has_key && create->shape->key.count > 0 && add_key(&x, sql);
-    if (!has_key && is_mariadb_family(x.to)) {
+    if (!has_key && x.to == DR_SQL_MARIADB) {
         dr_str_add(sql, ", drover_row bigint AUTO_INCREMENT PRIMARY KEY");
         dr_str_add(sql, " /*!80023 INVISIBLE */ /*M!100303 INVISIBLE */");
     }
-    dr_str_add(sql, is_mariadb_family(x.to) ? ") ENGINE=InnoDB" : ")");
+    dr_str_add(sql, x.to == DR_SQL_MARIADB ? ") ENGINE=InnoDB" : ")");
     return DR_OK;
 }

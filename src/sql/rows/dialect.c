@@ -4,7 +4,6 @@
 #include <text/sql/rows/postgres_changes.sql.h>
 #include <text/sql/rows/postgres_code.sql.h>
 
-#include "base/words.h"
 #include "sql/rows/rows_private.h"
 
 const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect)
@@ -22,8 +21,7 @@ const struct sql_rows_catalog *sql_rows_catalog(enum dr_dialect dialect)
 
 bool sql_rows_is_foreign(enum dr_dialect dialect, const char *engine)
 {
-    static const char *const own[] = {[DR_SQL_MARIADB] = "mariadb mysql",
-                                      [DR_SQL_POSTGRES] = "postgresql",
-                                      [DR_SQL_SQLITE] = "sqlite"};
-    return engine != NULL && engine[0] != '\0' && !dr_is_listed(engine, own[dialect]);
+    enum dr_dialect own = dialect;
+    return engine != NULL && engine[0] != '\0' &&
+           (!dr_sql_find_dialect(engine, &own) || own != dialect);
 }

@@ -26,11 +26,12 @@ enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, c
 
 bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table)
 {
-    bool is_so = false;
-    for (size_t i = 0; !is_so && i < e->count; i++) {
-        is_so = e->at[i].verb == verb && (table == NULL || dr_sql_has_name(e->at[i].tables, table));
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < e->count; i++) {
+        is_found =
+            e->at[i].verb == verb && (table == NULL || dr_sql_has_name(e->at[i].tables, table));
     }
-    return is_so;
+    return is_found;
 }
 
 bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column)
@@ -54,11 +55,11 @@ bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *
 
 static bool is_itself_or_parent(const struct dr_sql_table *t, const char *name)
 {
-    bool is_so = strcasecmp(t->name, name) == 0;
+    bool is_related = strcasecmp(t->name, name) == 0;
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        is_so |= strcasecmp(t->foreign_key[i].parent_table, name) == 0;
+        is_related |= strcasecmp(t->foreign_key[i].parent_table, name) == 0;
     }
-    return is_so;
+    return is_related;
 }
 
 /* Deleting from a table and inserting into it again only rebuilds it. A column that is computed
@@ -66,32 +67,33 @@ static bool is_itself_or_parent(const struct dr_sql_table *t, const char *name)
 bool sql_rows_only_adds(const struct sql_effects *e, const struct sql_effects *opposite,
                         const struct dr_sql_table *t, const char *child)
 {
-    bool is_so = !e->is_unclear;
-    for (size_t i = 0; is_so && i < e->count; i++) {
+    bool only_adds = !e->is_unclear;
+    for (size_t i = 0; only_adds && i < e->count; i++) {
         const struct sql_write *w = &e->at[i];
         const bool is_of_child = dr_sql_has_name(w->tables, child);
         if (w->verb == SQL_UPDATES) {
-            is_so = w->is_count ||
-                    (dr_sql_has_name(w->value, w->column) &&
-                     sql_rows_sets(opposite, w->table, w->column) != SQL_LEAVES) ||
-                    (!is_of_child && is_itself_or_parent(t, w->table));
+            only_adds = w->is_count ||
+                        (dr_sql_has_name(w->value, w->column) &&
+                         sql_rows_sets(opposite, w->table, w->column) != SQL_LEAVES) ||
+                        (!is_of_child && is_itself_or_parent(t, w->table));
         } else if (w->verb == SQL_DELETES) {
-            is_so = !is_of_child && sql_rows_does(e, SQL_INSERTS, w->table);
+            only_adds = !is_of_child && sql_rows_does(e, SQL_INSERTS, w->table);
         }
     }
-    return is_so;
+    return only_adds;
 }
 
 static bool makes_up_for(const struct sql_write *w, const struct sql_effects *purge)
 {
-    bool is_so = w->verb == SQL_UPDATES && sql_rows_sets(purge, w->table, w->column) != SQL_LEAVES;
+    bool is_made_up =
+        w->verb == SQL_UPDATES && sql_rows_sets(purge, w->table, w->column) != SQL_LEAVES;
     for (size_t i = 0; i < purge->count; i++) {
         const struct sql_write *p = &purge->at[i];
-        is_so |= p->verb != w->verb && p->verb != SQL_SETS_NEW && !p->is_clock &&
-                 dr_sql_has_name(p->tables, w->table) &&
-                 (p->verb != SQL_INSERTS || w->verb == SQL_DELETES);
+        is_made_up |= p->verb != w->verb && p->verb != SQL_SETS_NEW && !p->is_clock &&
+                      dr_sql_has_name(p->tables, w->table) &&
+                      (p->verb != SQL_INSERTS || w->verb == SQL_DELETES);
     }
-    return is_so && w->verb != SQL_SETS_NEW && !w->is_clock;
+    return is_made_up && w->verb != SQL_SETS_NEW && !w->is_clock;
 }
 
 /* A deferred DELETE trigger runs after the parent has been archived. */

@@ -33,11 +33,11 @@ static struct sql_item *find_key(struct reading *x, const struct dr_value *key,
 bool sql_mask_is_other(const struct masking *m, uint32_t pair)
 {
     const struct sql_pair *p = &m->target.pair[pair];
-    bool is_so = p->read != NULL && !p->to->is_generated && !p->is_retyped;
+    bool is_other = p->read != NULL && !p->to->is_generated && !p->is_retyped;
     for (uint32_t i = 0; i < m->count; i++) {
-        is_so = is_so && m->column[i].pair != pair;
+        is_other = is_other && m->column[i].pair != pair;
     }
-    return is_so;
+    return is_other;
 }
 
 static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count,

@@ -19,12 +19,12 @@ struct csv {
 
 static bool is_key_row(const struct csv *c)
 {
-    bool is_so = true;
+    bool are_keys = true;
     for (uint32_t k = 0; k < c->list->parts; k++) {
-        is_so = is_so && dr_sql_key_doubt(c->list->table, c->list->column[k],
-                                          dr_csv_cell(&c->row, c->position[k])) == NULL;
+        are_keys = are_keys && dr_sql_key_doubt(c->list->table, c->list->column[k],
+                                                dr_csv_cell(&c->row, c->position[k])) == NULL;
     }
-    return is_so;
+    return are_keys;
 }
 
 /* ---- the header ---- */

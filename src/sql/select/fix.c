@@ -229,11 +229,11 @@ static void note_seen(struct fixing *x, uint64_t hash)
 /* Integers have one spelling, so a list of them cannot find a row twice. */
 static bool may_repeat(const struct selection_list *l)
 {
-    bool is_so = false;
+    bool can_repeat = false;
     for (uint32_t k = 0; k < l->parts; k++) {
-        is_so = is_so || l->column[k]->logical != DR_LOGICAL_INTEGER;
+        can_repeat = can_repeat || l->column[k]->logical != DR_LOGICAL_INTEGER;
     }
-    return is_so;
+    return can_repeat;
 }
 
 /* A slice must be UTF-8, which a text of SQLite need not be. */

@@ -31,15 +31,16 @@ static bool may_use_zone(const struct dr_sql_table *t, const char *text, bool or
     for (struct dr_sql_token k = {text, 0}; (k = dr_sql_token_after(k)).len > 0;) {
         const bool is_call = dr_sql_token_is(k, ".") &&
                              dr_sql_token_is(dr_sql_token_after(dr_sql_token_after(k)), "(");
-        bool is_so = is_call || dr_sql_token_is(k, words);
+        bool uses_zone = is_call || dr_sql_token_is(k, words);
         for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
-            is_so = is_so ||
-                    (selection_is_name(k, c->name) &&
-                     (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz") ||
-                      (or_dates && (strstr(c->base_type, "date") || strstr(c->base_type, "ts") ||
-                                    c->logical == DR_LOGICAL_TIMESTAMP))));
+            uses_zone =
+                uses_zone ||
+                (selection_is_name(k, c->name) &&
+                 (c->logical == DR_LOGICAL_TIMESTAMPTZ || strstr(c->base_type, "tz") ||
+                  (or_dates && (strstr(c->base_type, "date") || strstr(c->base_type, "ts") ||
+                                c->logical == DR_LOGICAL_TIMESTAMP))));
         }
-        if (is_so) {
+        if (uses_zone) {
             return t->dialect != DR_SQL_SQLITE; /* whose fixed expressions name their zone */
         }
     }

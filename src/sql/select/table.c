@@ -15,12 +15,12 @@ enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key
 
 bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c)
 {
-    bool is_so = c->is_rowid;
+    bool is_leading = c->is_rowid;
     for (uint32_t i = 0; i < t->index_count; i++) {
-        is_so =
-            is_so || (t->index[i].part_count > 0 && t->index[i].part[0].column == c - t->column);
+        is_leading = is_leading ||
+                     (t->index[i].part_count > 0 && t->index[i].part[0].column == c - t->column);
     }
-    return is_so;
+    return is_leading;
 }
 
 /* In a transaction, a lost connection is an error rather than a new session in UTC. */

@@ -8,6 +8,7 @@
 
 #include "base/words.h"
 #include "sql/select/select_private.h"
+#include "sql/text/sqlscan.h"
 
 enum { VERSION_DIGITS_MIN = 5, MYSQL_ONLY_FROM = 50700, MYSQL_ONLY_UPTO = 100000 };
 
@@ -38,18 +39,12 @@ static bool begins(const struct translation *x, const char *text)
 
 static void skip_block(struct translation *x)
 {
-    const char *at = x->at + 2;
-    for (size_t depth = 1; depth > 0; at++) {
-        if (*at == '\0') { /* SQLite would accept it, but the text was probably cut off */
-            x->mistake = "a comment that is not closed";
-            return;
-        }
-        const bool is_close = at[0] == '*' && at[1] == '/';
-        const bool is_open = at[0] == '/' && at[1] == '*' && is_in(x, DR_SQL_POSTGRES);
-        depth = depth + is_open - is_close;
-        at += is_open || is_close;
+    const char *end = dr_sql_scan_block(x->reading->dialect, x->at);
+    if (end == NULL) { /* SQLite would accept it, but the text was probably cut off */
+        x->mistake = "a comment that is not closed";
+    } else {
+        x->at = end;
     }
-    x->at = at;
 }
 
 /* MariaDB and MySQL run what stands in such a comment, from the version that it names. */
@@ -78,9 +73,9 @@ static void open_code(struct translation *x)
 static bool skip_comment(struct translation *x)
 {
     const bool is_mysql = is_in(x, DR_SQL_MARIADB);
-    if ((begins(x, "--") && (!is_mysql || (unsigned char)x->at[2] <= ' ')) ||
-        (is_mysql && *x->at == '#')) {
-        x->at += strcspn(x->at, is_in(x, DR_SQL_POSTGRES) ? "\r\n" : "\n");
+    const size_t line_bytes = dr_sql_scan_line(x->reading->dialect, x->at);
+    if (line_bytes > 0) {
+        x->at += line_bytes;
     } else if (is_mysql && (begins(x, "/*!") || (begins(x, "/*M!") && !x->reading->is_mysql))) {
         open_code(x);
     } else if (begins(x, "/*")) {
@@ -202,11 +197,8 @@ static void add_name(struct translation *x)
 
 static bool add_dollar_string(struct translation *x)
 {
-    size_t tag = 1;
-    while (dr_sql_is_name_byte(x->at[tag])) {
-        tag++;
-    }
-    if (x->at[tag++] != '$' || isdigit((unsigned char)x->at[1])) {
+    const size_t tag = dr_sql_scan_dollar(x->at);
+    if (tag == 0) {
         return false;
     }
     const char *end = memmem(x->at + tag, strlen(x->at + tag), x->at, tag);

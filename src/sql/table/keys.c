@@ -4,13 +4,14 @@
 
 #include "base/array.h"
 #include "sql/table/table_private.h"
+#include "sql/text/sqlscan.h"
 
 static const char *read_predicate(struct sql_reading *r, const struct dr_value *v)
 {
     const char *text = sql_table_text(r, v);
     const char *where = text == NULL || r->table->dialect != DR_SQL_SQLITE
                             ? NULL
-                            : sql_table_find_keyword(text, "WHERE");
+                            : dr_sql_scan_find(DR_SQL_SQLITE, text, "WHERE");
     return where == NULL ? text : where + strlen("WHERE");
 }
 

@@ -30,8 +30,7 @@
 
 enum { PARAMS_MAX = 6 };
 
-struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t,
-                                     struct dr_err *err)
+const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect)
 {
     static const struct sql_catalog catalogs[] = {
         [DR_SQL_MARIADB] = {.table = mariadb_table_sql,
@@ -59,8 +58,14 @@ struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t
                            .triggers = sqlite_triggers_sql,
                            .children = sqlite_children_sql},
     };
+    return &catalogs[dialect];
+}
+
+struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t,
+                                     struct dr_err *err)
+{
     struct sql_reading r = {
-        .x = dr_sql_script(db, t->arena, err), .sql = &catalogs[t->dialect], .table = t};
+        .x = dr_sql_script(db, t->arena, err), .sql = sql_table_catalog(t->dialect), .table = t};
     r.x.is_remembered = true;
     return r;
 }

@@ -26,6 +26,7 @@ struct sql_reading {
 typedef void (*sql_take_fn)(struct sql_reading *r, const struct dr_value *v);
 
 /* ---- reading.c ---- */
+const struct sql_catalog *sql_table_catalog(enum dr_dialect dialect);
 /* End it with dr_sql_script_fini. */
 struct sql_reading sql_table_reading(struct dr_sqldb *db, struct dr_sql_table *t,
                                      struct dr_err *err);
@@ -44,9 +45,6 @@ static inline bool sql_table_is_true(const struct dr_value *v)
 void sql_table_read_columns(struct sql_reading *r);
 void sql_table_read_indexes(struct sql_reading *r);
 void sql_table_read_triggers(struct sql_reading *r);
-/* The first of the words, written in capitals, that stands outside of the quotes and comments of an
- * SQLite statement. NULL if there is none. */
-const char *sql_table_find_keyword(const char *statement, const char *words);
 void sql_table_read_parents(struct sql_reading *r);
 void sql_table_read_children(struct sql_reading *r);
 /* MariaDB: whether the login may read every column. */

@@ -7,43 +7,7 @@
 #include "base/array.h"
 #include "base/words.h"
 #include "sql/table/table_private.h"
-
-/* What follows the comment, quoted text or other byte at `at`. */
-static const char *skip_token(const char *at)
-{
-    static const char *const pairs[][2] = {{"--", "\n"}, {"/*", "*/"}, {"'", "'"},
-                                           {"\"", "\""}, {"`", "`"},   {"[", "]"}};
-    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-        if (dr_starts_with(at, pairs[i][0])) {
-            const char *end = strstr(at + strlen(pairs[i][0]), pairs[i][1]);
-            return end == NULL ? at + strlen(at) : end + strlen(pairs[i][1]);
-        }
-    }
-    return at + 1;
-}
-
-static bool is_word_byte(unsigned char c)
-{
-    return isalnum(c) || c == '_' || c == '$' || c > 127;
-}
-
-const char *sql_table_find_keyword(const char *statement, const char *words)
-{
-    for (const char *at = statement; *at != '\0';) {
-        char word[16] = {0};
-        size_t bytes = 0;
-        for (; is_word_byte((unsigned char)at[bytes]); bytes++) {
-            if (bytes + 1 < sizeof word) {
-                word[bytes] = (char)toupper((unsigned char)at[bytes]);
-            }
-        }
-        if (dr_is_listed(word, words)) {
-            return at;
-        }
-        at = bytes > 0 ? at + bytes : skip_token(at);
-    }
-    return NULL;
-}
+#include "sql/text/sqlscan.h"
 
 /* SQLite has only the trigger's statement. */
 static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
@@ -51,7 +15,8 @@ static unsigned read_events(struct sql_reading *r, const struct dr_value *v)
     if (v->type == DR_V_INT) {
         return (unsigned)v->i;
     }
-    const char *word = sql_table_find_keyword(sql_table_text(r, v), "INSERT DELETE UPDATE");
+    const char *word =
+        dr_sql_scan_find(DR_SQL_SQLITE, sql_table_text(r, v), "INSERT DELETE UPDATE");
     int letter = word == NULL ? 'D' : toupper((unsigned char)word[0]);
     return letter == 'I' ? DR_SQL_ON_INSERT : letter == 'U' ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE;
 }

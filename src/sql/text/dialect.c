@@ -2,6 +2,8 @@
 /* The dialect table, and quoting. Pure. */
 #include "sql/text/dialect.h"
 
+#include "base/words.h"
+
 static const struct dr_sql_syntax mariadb = {
     .only = "",
     .force_primary = " FORCE INDEX (PRIMARY)",
@@ -68,6 +70,20 @@ const struct dr_sql_syntax *dr_sql_syntax(enum dr_dialect dialect)
     static const struct dr_sql_syntax *const all[] = {
         [DR_SQL_MARIADB] = &mariadb, [DR_SQL_POSTGRES] = &postgres, [DR_SQL_SQLITE] = &sqlite};
     return all[dialect];
+}
+
+bool dr_sql_find_dialect(const char *engine, enum dr_dialect *out)
+{
+    static const char *const engines[] = {[DR_SQL_MARIADB] = "mariadb mysql",
+                                          [DR_SQL_POSTGRES] = "postgresql",
+                                          [DR_SQL_SQLITE] = "sqlite"};
+    for (int d = 0; engine != NULL && d < DR_SQL_DIALECTS; d++) {
+        if (dr_is_listed(engine, engines[d])) {
+            *out = (enum dr_dialect)d;
+            return true;
+        }
+    }
+    return false;
 }
 
 static void add_quoted(struct dr_str *out, char quote, bool has_escapes, const char *text)

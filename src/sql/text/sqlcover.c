@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "base/words.h"
+#include "sql/text/sqlscan.h"
 #include "sql/text/sqltext.h"
 
 enum { DEPTH_MAX = 32, BLOCK_BYTES = 4096 };
@@ -66,8 +67,7 @@ static const char *skip_blanks(const char *at)
 
 static size_t token_bytes(const char *at)
 {
-    const char *close = *at == '`' ? strchr(at + 1, '`') : NULL;
-    return close != NULL ? (size_t)(close - at) + 1 : dr_sql_token_bytes(at);
+    return *at == '`' ? dr_sql_scan_bytes(DR_SQL_MARIADB, at) : dr_sql_token_bytes(at);
 }
 
 static const char *next_token(const char *at)
@@ -167,12 +167,12 @@ static const char *cut(struct proof *p, const char *from, const char *upto)
 static bool holds(struct proof *p, const struct dr_sql_span *s, const char *const *values,
                   const char *condition, const char *constant)
 {
-    bool is_so = false;
+    bool is_met = false;
     if (p->rc == DR_OK && values[0] != NULL) {
         p->rc =
-            p->cover->holds(p->cover->arg, s->column, values, condition, constant, &is_so, p->err);
+            p->cover->holds(p->cover->arg, s->column, values, condition, constant, &is_met, p->err);
     }
-    return p->rc == DR_OK && is_so;
+    return p->rc == DR_OK && is_met;
 }
 
 /* `sign` is one of < <= = >= >. */
@@ -301,12 +301,12 @@ static bool is_nested_plainly(const char *at)
  */
 static bool is_readable(const char *at)
 {
-    bool is_so = strstr(at, "\\'") == NULL && is_nested_plainly(at);
-    for (; is_so && *at != '\0'; at = next_token(at)) {
-        is_so = !is_word(at, "select") && !is_word(at, "table") && strchr("#$", *at) == NULL &&
-                !dr_starts_with(at, "--") && !dr_starts_with(at, "/*");
+    bool is_plain = strstr(at, "\\'") == NULL && is_nested_plainly(at);
+    for (; is_plain && *at != '\0'; at = next_token(at)) {
+        is_plain = !is_word(at, "select") && !is_word(at, "table") && strchr("#$", *at) == NULL &&
+                   !dr_starts_with(at, "--") && !dr_starts_with(at, "/*");
     }
-    return is_so;
+    return is_plain;
 }
 
 enum dr_code dr_sql_covers(struct dr_sql_cover *c, const char *where,

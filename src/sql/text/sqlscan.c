@@ -17,41 +17,58 @@ static const char *skip_quoted(const char *at, bool has_escapes)
     return at + (*at != '\0');
 }
 
-static const char *skip_block(const char *at, bool may_nest)
+const char *dr_sql_scan_block(enum dr_dialect dialect, const char *at)
 {
     at += 2;
-    for (size_t depth = 1; depth > 0 && *at != '\0'; at++) {
+    for (size_t depth = 1; depth > 0; at++) {
+        if (*at == '\0') {
+            return NULL;
+        }
         const bool is_close = at[0] == '*' && at[1] == '/';
-        const bool is_open = at[0] == '/' && at[1] == '*' && may_nest;
+        const bool is_open = at[0] == '/' && at[1] == '*' && dialect == DR_SQL_POSTGRES;
         depth = depth + is_open - is_close;
         at += is_open || is_close;
     }
     return at;
 }
 
+size_t dr_sql_scan_line(enum dr_dialect dialect, const char *at)
+{
+    const bool is_mysql = dialect == DR_SQL_MARIADB;
+    const bool is_comment =
+        (at[0] == '-' && at[1] == '-' && (!is_mysql || (unsigned char)at[2] <= ' ')) ||
+        (is_mysql && *at == '#');
+    return is_comment ? strcspn(at, dialect == DR_SQL_POSTGRES ? "\r\n" : "\n") : 0;
+}
+
 /* Returns `at` if no comment begins there. Of an executable comment it skips only the opening. */
 static const char *skip_comment(enum dr_dialect dialect, const char *at)
 {
-    const bool is_mysql = dialect == DR_SQL_MARIADB;
-    if ((at[0] == '-' && at[1] == '-' && (!is_mysql || (unsigned char)at[2] <= ' ')) ||
-        (is_mysql && *at == '#')) {
-        return at + strcspn(at, dialect == DR_SQL_POSTGRES ? "\r\n" : "\n");
-    }
-    if (is_mysql && (dr_starts_with(at, "/*!") || dr_starts_with(at, "/*M!"))) {
+    if (dialect == DR_SQL_MARIADB && (dr_starts_with(at, "/*!") || dr_starts_with(at, "/*M!"))) {
         at = strchr(at, '!') + 1;
         return at + strspn(at, "0123456789");
     }
-    return at[0] == '/' && at[1] == '*' ? skip_block(at, dialect == DR_SQL_POSTGRES) : at;
+    if (at[0] == '/' && at[1] == '*') {
+        const char *end = dr_sql_scan_block(dialect, at);
+        return end != NULL ? end : at + strlen(at);
+    }
+    return at + dr_sql_scan_line(dialect, at);
 }
 
-/* Skips $tag$ ... $tag$, or only the $ if it does not open a quote. */
-static const char *skip_dollar(const char *at)
+size_t dr_sql_scan_dollar(const char *at)
 {
     size_t tag = 1;
     while (dr_sql_is_name_byte(at[tag])) {
         tag++;
     }
-    if (at[tag++] != '$' || isdigit((unsigned char)at[1])) {
+    return at[tag] == '$' && !isdigit((unsigned char)at[1]) ? tag + 1 : 0;
+}
+
+/* Skips $tag$ ... $tag$, or only the $ if it does not open a quote. */
+static const char *skip_dollar(const char *at)
+{
+    const size_t tag = dr_sql_scan_dollar(at);
+    if (tag == 0) {
         return at + 1;
     }
     const char *end = at + tag;
@@ -84,6 +101,16 @@ static const char *skip_token(enum dr_dialect dialect, const char *at)
     return end > at ? end : at + (*at != '\0');
 }
 
+/* A checked expression has no comments, escapes or dollar signs, so all dialects read it alike. */
+size_t dr_sql_token_bytes(const char *at)
+{
+    const char *end = *at == '\'' || *at == '"' ? skip_quoted(at, false) : at;
+    while (*at != '\'' && *at != '"' && dr_sql_is_name_byte(*end)) {
+        end++;
+    }
+    return end > at ? (size_t)(end - at) : *at != '\0';
+}
+
 size_t dr_sql_scan_bytes(enum dr_dialect dialect, const char *at)
 {
     const char *end = skip_comment(dialect, at);
@@ -101,13 +128,13 @@ struct dr_sql_token dr_sql_scan_after(enum dr_dialect dialect, struct dr_sql_tok
     return (struct dr_sql_token){at, (size_t)(skip_token(dialect, at) - at)};
 }
 
-bool dr_sql_scan_has_word(enum dr_dialect dialect, const char *statement, const char *words)
+const char *dr_sql_scan_find(enum dr_dialect dialect, const char *statement, const char *words)
 {
     struct dr_sql_token t = {statement, 0};
     do {
         t = dr_sql_scan_after(dialect, t);
     } while (t.len > 0 && !dr_sql_token_is(t, words));
-    return t.len > 0;
+    return t.len > 0 ? t.at : NULL;
 }
 
 void dr_sql_scan_add(struct dr_str *sql, enum dr_dialect dialect, const char *statement)

@@ -11,7 +11,15 @@ size_t dr_sql_scan_bytes(enum dr_dialect dialect, const char *at);
 /* The next token that is not a comment. Begin with {text, 0}. What stands in one of MariaDB's
  * executable comments counts as code. */
 struct dr_sql_token dr_sql_scan_after(enum dr_dialect dialect, struct dr_sql_token before);
-/* Whether one of the words stands outside of quotes and comments. They are separated by spaces. */
-bool dr_sql_scan_has_word(enum dr_dialect dialect, const char *statement, const char *words);
+/* The first of the words that stands outside of quotes and comments, or NULL. They are separated by
+ * spaces. */
+const char *dr_sql_scan_find(enum dr_dialect dialect, const char *statement, const char *words);
 /* Appends a statement that has no parameters. On PostgreSQL the operator ? is doubled for sqldb. */
 void dr_sql_scan_add(struct dr_str *sql, enum dr_dialect dialect, const char *statement);
+
+/* Its parts, for a reader that also decodes. */
+size_t dr_sql_scan_line(enum dr_dialect dialect,
+                        const char *at); /* a line comment's length, or 0 */
+/* What follows the block comment that begins at `at`. NULL if it is not closed. */
+const char *dr_sql_scan_block(enum dr_dialect dialect, const char *at);
+size_t dr_sql_scan_dollar(const char *at); /* the length of the $tag$ at this $, or 0 */

@@ -186,22 +186,6 @@ bool dr_sql_has_name(const char *text, const char *name)
     return false;
 }
 
-size_t dr_sql_token_bytes(const char *at)
-{
-    size_t len = 0;
-    if (*at == '\'' || *at == '"') {
-        while (at[len] == *at) { /* a doubled quote goes on */
-            const char *close = strchr(at + len + 1, *at);
-            len = close == NULL ? strlen(at) : (size_t)(close - at) + 1;
-        }
-        return len;
-    }
-    while (dr_sql_is_name_byte(at[len])) {
-        len++;
-    }
-    return len == 0 && *at != '\0' ? 1 : len;
-}
-
 struct dr_sql_token dr_sql_token_after(struct dr_sql_token before)
 {
     const char *at = before.at + before.len;

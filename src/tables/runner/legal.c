@@ -16,7 +16,7 @@ static bool keeps_rows(const char *statement)
     bool is_so = dr_sql_begins_with(statement, verbs);
     /* The engine is not known here, and each has its own quotes and comments. */
     for (enum dr_dialect d = DR_SQL_MARIADB; is_so && d <= DR_SQL_SQLITE; d++) {
-        is_so = !dr_sql_scan_has_word(d, statement, dangers);
+        is_so = !(dr_sql_scan_find(d, statement, dangers) != NULL);
     }
     return is_so;
 }
