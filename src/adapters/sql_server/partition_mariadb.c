@@ -212,11 +212,11 @@ static bool has_holds(struct dr_partition *p)
 
 static bool has_held_rows(struct dr_partition *p)
 {
-    bool is_so = false;
-    for (size_t i = 0; !is_so && i < count_pieces(p); i++) {
-        is_so = has_rows(p, held_name(p, i));
+    bool is_found = false;
+    for (size_t i = 0; !is_found && i < count_pieces(p); i++) {
+        is_found = has_rows(p, held_name(p, i));
     }
-    return is_so;
+    return is_found;
 }
 
 static bool has_partition(struct dr_partition *p)

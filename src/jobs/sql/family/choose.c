@@ -282,11 +282,11 @@ static bool count_frame(struct family_run *r, const struct family_entry *e)
 static bool is_needed(const struct family_run *r, const struct family_section *s,
                       const struct dr_sql_row *row)
 {
-    bool is_so = family_counts_get(&r->chosen.needed, family_row_identity(s, row)) > 0;
+    bool is_wanted = family_counts_get(&r->chosen.needed, family_row_identity(s, row)) > 0;
     for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
-        is_so = is_so || family_counts_get(&r->chosen.needed, family_reference_hash(ref, row)) > 0;
+        is_wanted = is_wanted || family_counts_get(&r->chosen.needed, family_reference_hash(ref, row)) > 0;
     }
-    return is_so;
+    return is_wanted;
 }
 
 static void note_deleted(struct family_run *r, const struct family_section *s,
