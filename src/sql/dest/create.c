@@ -3,6 +3,7 @@
 #include "sql/rows/create.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "sql/dest/dest_private.h"
 #include <stdio.h>
 #include <text/sql/dest/readers.sql.h>
@@ -44,20 +45,6 @@ enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err 
     return file != NULL ? dr_sqldb_open_file(file, out, err) : dr_sqldb_open(url, out, err);
 }
 
-static enum dr_code take_answer(void *arg, const struct dr_value *v, uint32_t count,
-                                struct dr_err *err)
-{
-    *(bool *)arg = v->type == DR_V_INT && v->i != 0;
-    return DR_OK;
-}
-
-enum dr_code dest_ask(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
-                      uint32_t param_count, bool *is_so_out, struct dr_err *err)
-{
-    *is_so_out = false;
-    return dr_sqldb_query(db, sql, param, param_count, take_answer, is_so_out, err);
-}
-
 enum dr_code dest_describe(struct dr_sqldb *db, const char *schema, const char *name,
                            struct dr_sql_table **out, struct dr_err *err)
 {
@@ -90,14 +77,13 @@ enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a, struct dr
 static enum dr_code knows_types(struct dr_sqldb *db, const struct dr_sql_shape *shape, bool *out,
                                 struct dr_err *err)
 {
-    *out = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES && shape->engine != NULL &&
-           strcmp(shape->engine, "postgresql") == 0;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
+    *out = x.is_pg && dr_is_same_text(shape->engine, "postgresql");
     for (uint32_t i = 0; *out && i < shape->column_count; i++) {
-        const char *name = shape->column[i].type;
-        const struct dr_value type = dest_text(name == NULL ? "text" : name);
-        DR_TRY(dest_ask(db, "SELECT to_regtype(?::text) IS NOT NULL", &type, 1, out, err));
+        dr_sql_bind_text(&x, shape->column[i].type == NULL ? "text" : shape->column[i].type);
+        *out = dr_sql_number(&x, "SELECT to_regtype(?::text) IS NOT NULL") != 0;
     }
-    return DR_OK;
+    return x.rc;
 }
 
 static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_shape *shape,
@@ -121,16 +107,14 @@ enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, 
                                        const char *parent, struct dr_arena *a,
                                        const char **warning_out, struct dr_err *err)
 {
-    const struct dr_value name[] = {dest_text(schema), dest_text(parent != NULL ? parent : "")};
-    struct dr_value is_subscribed = {0};
-    bool is_published = false;
-    if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
-        DR_TRY(dr_sqldb_value(db, subscribed_sql, name, 2, a, &is_subscribed, &is_published, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
+    dr_sql_bind_text(&x, schema);
+    dr_sql_bind_text(&x, parent != NULL ? parent : "");
+    const bool is_subscribed = x.is_pg && dr_sql_number(&x, "%s", subscribed_sql) != 0;
+    if (x.count == 0) { /* it is not published */
+        return x.rc;
     }
-    if (!is_published) {
-        return DR_OK;
-    }
-    if (is_subscribed.i != 0) {
+    if (is_subscribed) {
         return dr_fail(
             err, DR_REFUSED,
             "the new table %s.%s would be published, and would stop a subscriber that lacks it; "
@@ -160,24 +144,24 @@ enum dr_code dr_dest_restrict(struct dr_sqldb *source, const struct dr_dest_tabl
     static const char join[] =
         "SELECT format('DO %L', format('DECLARE s text; BEGIN EXECUTE %L; EXECUTE %L INTO s USING "
         "%L, %L, %L; EXECUTE s; END', ?::text, ?::text, ?::text, ?::text, ?::text))";
-    struct dr_value found = {0};
-    bool is_found = false;
-    if (dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES) {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
+    const char *readers = NULL;
+    if (!x.is_pg) {
         return DR_OK;
     }
     if (source != NULL) {
-        const struct dr_value name[] = {dest_text(from->schema), dest_text(from->table)};
-        DR_TRY(dr_sqldb_value(source, readers_sql, name, 2, a, &found, &is_found, err));
+        DR_AUTO(script) struct dr_sql_script at_source = dr_sql_script(source, a, err);
+        dr_sql_bind_text(&at_source, from->schema);
+        dr_sql_bind_text(&at_source, from->table);
+        readers = dr_sql_string(&at_source, "%s", readers_sql);
+        DR_TRY(at_source.rc);
     }
-    const struct dr_value param[] = {dest_text(dr_str_text(sql)), dest_text(restrict_sql),
-                                     dest_text(to->schema), dest_text(to->table),
-                                     is_found ? found : dest_text("{}")};
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = dr_sqldb_value(db, join, param, 5, a, &found, &is_found, err)) != DR_OK) {
-        return rc;
-    }
-    dr_str_clear(sql);
-    dr_str_addn(sql, found.data, found.len);
-    return DR_OK;
+    dr_sql_bind_text(&x, dr_sql_keep(&x, sql));
+    dr_sql_bind_text(&x, restrict_sql);
+    dr_sql_bind_text(&x, to->schema);
+    dr_sql_bind_text(&x, to->table);
+    dr_sql_bind_text(&x, readers != NULL ? readers : "{}");
+    const char *joined = dr_sql_string(&x, "%s", join);
+    dr_str_add(sql, joined != NULL ? joined : "");
+    return x.rc;
 }

@@ -88,14 +88,11 @@ static struct dest_entry entry_of(const struct dr_dest *d, int64_t frame)
 /* The source's rows are deleted on the strength of this commit, so it must be on disk. */
 static enum dr_code begin(const struct dr_dest *d, struct dr_err *err)
 {
-    DR_TRY(dr_sqldb_begin(d->db, err));
-    if (dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES) {
-        DR_TRY(dr_sqldb_exec(d->db,
-                             "SELECT set_config('synchronous_commit', 'on', true) WHERE "
-                             "current_setting('synchronous_commit') = 'off'",
-                             NULL, 0, NULL, err));
-    }
-    return DR_OK;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(d->db, NULL, err);
+    dr_sql_begin(&x);
+    return dr_sql_command(&x, x.is_pg ? "SELECT set_config('synchronous_commit', 'on', true) WHERE "
+                                        "current_setting('synchronous_commit') = 'off'"
+                                      : NULL);
 }
 
 /* ---- before the first frame ---- */
@@ -118,32 +115,25 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
                                  const struct dr_dest_table *from, struct dr_arena *a,
                                  struct dr_err *err)
 {
-    struct dr_sql_table *table = NULL;
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(d->db, a, err);
     struct dr_sqldb *source = NULL;
-    const char *name = shape == NULL ? DEST_LEDGER : shape->table;
-    enum dr_code rc = dest_describe(d->db, d->to.schema, name, &table, err);
-    if (rc != DR_OK || table != NULL) {
-        dr_sql_table_destroy(table);
-        return rc;
+    const struct dr_dest_table to = {d->to.url, d->to.schema,
+                                     shape == NULL ? DEST_LEDGER : shape->table};
+    DR_TRY(dest_describe(d->db, to.schema, to.table, &table, err));
+    if (table != NULL) {
+        return DR_OK;
     }
-    const bool has_grants = dr_sqldb_info(d->db)->dialect == DR_SQL_POSTGRES;
-    rc = dr_dest_check_subscribers(d->db, d->to.schema, name, NULL, a, &(const char *){NULL}, err);
-    if (rc == DR_OK) {
-        rc = dest_add_create(d->db, d->to.schema, shape, &sql, err);
+    DR_TRY(
+        dr_dest_check_subscribers(d->db, to.schema, to.table, NULL, a, &(const char *){NULL}, err));
+    DR_TRY(dest_add_create(d->db, to.schema, shape, &x.text, err));
+    if (x.is_pg && from->url != NULL) {
+        DR_TRY(dr_sqldb_open(from->url, &source, err));
     }
-    if (rc == DR_OK && has_grants && from->url != NULL) {
-        rc = dr_sqldb_open(from->url, &source, err);
-    }
-    if (rc == DR_OK && has_grants) {
-        const struct dr_dest_table to = {d->to.url, d->to.schema, name};
-        rc = dr_dest_restrict(source, from, d->db, &to, a, &sql, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_exec(d->db, dr_str_text(&sql), NULL, 0, NULL, err);
-    }
+    x.rc = dr_dest_restrict(source, from, d->db, &to, a, &x.text, err);
+    dr_sql_send(&x, NULL, NULL);
     dr_sqldb_close(source);
-    return rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : rc;
+    return x.rc == DR_EXISTS ? dr_fail(err, DR_BUSY, "it is being created by someone else") : x.rc;
 }
 
 static enum dr_code create_tables(struct dr_dest *d, const char *source_url, const char *text,
@@ -188,26 +178,24 @@ static enum dr_code check_planned(const struct dr_dest *d, struct dr_err *err)
                : DR_OK;
 }
 
+static enum dr_code prepare(struct dr_dest *d, const char *source_url, const char *schema,
+                            struct dr_err *err)
+{
+    char path[PATH_MAX];
+    DR_TRY(create_file(dest_file_of(d->to.url, path), err));
+    DR_TRY(connect_once(d, err));
+    DR_TRY(check_planned(d, err));
+    DR_TRY(create_tables(d, source_url, schema, err));
+    return mark_destination(d, err);
+}
+
 enum dr_code dr_dest_prepare(struct dr_dest *d, const char *source_url, const char *schema,
                              struct dr_err *err)
 {
     if (d->is_prepared) {
         return DR_OK;
     }
-    char path[PATH_MAX];
-    enum dr_code rc = create_file(dest_file_of(d->to.url, path), err);
-    if (rc == DR_OK) {
-        rc = connect_once(d, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_planned(d, err);
-    }
-    if (rc == DR_OK) {
-        rc = create_tables(d, source_url, schema == NULL ? "{}" : schema, err);
-    }
-    if (rc == DR_OK) {
-        rc = mark_destination(d, err);
-    }
+    const enum dr_code rc = prepare(d, source_url, schema == NULL ? "{}" : schema, err);
     d->is_prepared = rc == DR_OK;
     d->is_recognised = d->is_recognised || rc == DR_OK;
     return finish(d, rc, err);
@@ -282,20 +270,22 @@ static enum dr_code begin_change(struct dr_dest *d, uint64_t frame, const struct
     return dest_entry_lock(&c->entry, err);
 }
 
+static enum dr_code commit_change(const struct dr_dest *d, const struct change *c,
+                                  const char *written, const char *committed, struct dr_err *err)
+{
+    DR_TRY(dest_entry_save(&c->entry, err));
+    DR_TRY(dr_fault_pass(written, err));
+    DR_TRY(dr_sqldb_commit(d->db, err));
+    return dr_fault_pass(committed, err) == DR_OK
+               ? DR_OK
+               : dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+}
+
 static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum dr_code rc,
                                const char *written, const char *committed, struct dr_err *err)
 {
     if (rc == DR_OK) {
-        rc = dest_entry_save(&c->entry, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass(written, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_commit(d->db, err);
-    }
-    if (rc == DR_OK && dr_fault_pass(committed, err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+        rc = commit_change(d, c, written, committed, err);
     }
     dr_sql_batch_fini(&c->rows);
     dr_arena_destroy(c->rows.arena);
@@ -334,25 +324,28 @@ static enum dr_code take_outcome(struct change *c, uint64_t i, struct dr_err *er
     return DR_OK;
 }
 
+static enum dr_code put_rows(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                             struct change *c, struct dr_err *err)
+{
+    DR_TRY(begin_change(d, frame, batch, c, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
+        c->rows.row[i].twins = DR_TWINS_ABSENT;
+        c->rows.row[i].outcome = c->entry.is_held[i] ? DR_ROW_SAME : c->rows.row[i].outcome;
+        batch->item[i].reject = NULL;
+    }
+    DR_TRY(check_table(d, c, err));
+    DR_TRY(dr_sql_load(d->loader, &c->load, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
+        DR_TRY(take_outcome(c, i, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_dest_put(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
                          struct dr_err *err)
 {
     struct change c;
-    enum dr_code rc = begin_change(d, frame, batch, &c, err);
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        c.rows.row[i].twins = DR_TWINS_ABSENT;
-        c.rows.row[i].outcome = c.entry.is_held[i] ? DR_ROW_SAME : c.rows.row[i].outcome;
-        batch->item[i].reject = NULL;
-    }
-    if (rc == DR_OK) {
-        rc = check_table(d, &c, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_load(d->loader, &c.load, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        rc = take_outcome(&c, i, err);
-    }
+    const enum dr_code rc = put_rows(d, frame, batch, &c, err);
     return end_change(d, &c, rc, "dest.put.written", "dest.put.committed", err);
 }
 

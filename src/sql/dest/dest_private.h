@@ -4,22 +4,15 @@
 
 #include <string.h>
 
+#include "sql/db/script.h"
 #include "sql/dest/dest.h"
 #include "sql/rows/rows.h"
 #include <limits.h>
-
-static inline struct dr_value dest_text(const char *text)
-{
-    return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
-}
 
 /* ---- create.c ---- */
 
 const char *dest_file_of(const char *url, char path[PATH_MAX]); /* NULL unless it is SQLite's */
 DR_MUST enum dr_code dest_connect(const char *url, struct dr_sqldb **out, struct dr_err *err);
-/* Whether the query's first value is a number other than 0. */
-DR_MUST enum dr_code dest_ask(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
-                              uint32_t param_count, bool *is_so_out, struct dr_err *err);
 /* The shape of a frame's schema as it goes to the table: with its names, and without a rowid. */
 void dest_aim_shape(struct dr_sql_shape *shape, const struct dr_dest_table *to);
 DR_MUST enum dr_code dest_read_shape(const json_t *schema, struct dr_arena *a,
@@ -44,7 +37,6 @@ struct dest_entry {
     bool *is_held; /* for each item of the frame */
     uint64_t count;
 };
-void dest_add_name(const char *schema, const char *table, struct dr_str *sql);
 void dest_add_ledger_create(const struct dr_sqldb *db, const char *schema, struct dr_str *sql);
 /* Inside a transaction: adds the entry if it is missing, locks it, and fills is_held. */
 DR_MUST enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err);

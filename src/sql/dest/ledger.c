@@ -5,26 +5,19 @@
 #include "sql/dest/dest_private.h"
 
 static const struct {
-    const char *long_text, *table_options, *unless_there, *lock;
+    const char *long_text, *table_options, *unless_there;
 } dialects[] = {
     [DR_SQL_MARIADB] = {"longtext", " ENGINE=InnoDB CHARACTER SET utf8mb4",
-                        "ON DUPLICATE KEY UPDATE frame = frame", " FOR UPDATE"},
-    [DR_SQL_POSTGRES] = {"text", "", "ON CONFLICT DO NOTHING", " FOR UPDATE"},
-    [DR_SQL_SQLITE] = {"text", "", "ON CONFLICT DO NOTHING", ""},
+                        "ON DUPLICATE KEY UPDATE frame = frame"},
+    [DR_SQL_POSTGRES] = {"text", "", "ON CONFLICT DO NOTHING"},
+    [DR_SQL_SQLITE] = {"text", "", "ON CONFLICT DO NOTHING"},
 };
-
-void dest_add_name(const char *schema, const char *table, struct dr_str *sql)
-{
-    dr_sql_quote_name(sql, schema);
-    dr_str_addc(sql, '.');
-    dr_sql_quote_name(sql, table);
-}
 
 void dest_add_ledger_create(const struct dr_sqldb *db, const char *schema, struct dr_str *sql)
 {
     const enum dr_dialect dialect = dr_sqldb_info(db)->dialect;
     dr_str_add(sql, "CREATE TABLE IF NOT EXISTS ");
-    dest_add_name(schema, DEST_LEDGER, sql);
+    dr_sql_quote_table(sql, schema, DEST_LEDGER);
     dr_str_addf(
         sql,
         " (operation varchar(32) NOT NULL, frame bigint NOT NULL, checksum bigint NOT NULL, "
@@ -33,17 +26,17 @@ void dest_add_ledger_create(const struct dr_sqldb *db, const char *schema, struc
         dialects[dialect].long_text, dialects[dialect].table_options);
 }
 
-static void add_head(const struct dest_entry *e, const char *verb, struct dr_str *sql)
+/* The condition that finds the entry. Binds its parameter. */
+static const char *where(struct dr_sql_script *x, const struct dest_entry *e)
 {
-    dr_str_add(sql, verb);
-    dest_add_name(e->schema, DEST_LEDGER, sql);
+    dr_sql_bind_text(x, e->op_uid);
+    return dr_sql_format(x, "operation = ? AND frame = %" PRId64 " AND checksum = %" PRId64,
+                         e->frame, e->checksum);
 }
 
-/* Has the operation as a parameter. */
-static void add_where(const struct dest_entry *e, struct dr_str *sql)
+static const char *ledger(struct dr_sql_script *x, const struct dest_entry *e)
 {
-    dr_str_addf(sql, " WHERE operation = ? AND frame = %" PRId64 " AND checksum = %" PRId64,
-                e->frame, e->checksum);
+    return dr_sql_table_name(x, e->schema, DEST_LEDGER);
 }
 
 static enum dr_code take_runs(void *arg, const struct dr_value *v, uint32_t count,
@@ -73,21 +66,15 @@ static enum dr_code take_runs(void *arg, const struct dr_value *v, uint32_t coun
 
 enum dr_code dest_entry_lock(struct dest_entry *e, struct dr_err *err)
 {
-    const enum dr_dialect dialect = dr_sqldb_info(e->db)->dialect;
-    const struct dr_value param[] = {dest_text(e->op_uid), dest_text(e->table)};
-    DR_AUTO(str) struct dr_str sql = {0};
-    add_head(e, "INSERT INTO ", &sql);
-    dr_str_addf(&sql,
-                " (operation, frame, checksum, history_table, items, moved_on) VALUES (?, %" PRId64
-                ", %" PRId64 ", ?, '0', CURRENT_DATE) %s",
-                e->frame, e->checksum, dialects[dialect].unless_there);
-    enum dr_code rc = dr_sqldb_exec(e->db, dr_str_text(&sql), param, 2, NULL, err);
-    dr_str_clear(&sql);
-    add_head(e, "SELECT items FROM ", &sql);
-    add_where(e, &sql);
-    dr_str_add(&sql, dialects[dialect].lock);
-    DR_TRY(rc);
-    return dr_sqldb_query(e->db, dr_str_text(&sql), param, 1, take_runs, e, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
+    dr_sql_bind_text(&x, e->op_uid);
+    dr_sql_bind_text(&x, e->table);
+    dr_sql_exec(&x,
+                "INSERT INTO %s (operation, frame, checksum, history_table, items, moved_on) "
+                "VALUES (?, %" PRId64 ", %" PRId64 ", ?, '0', CURRENT_DATE) %s",
+                ledger(&x, e), e->frame, e->checksum, dialects[x.dialect].unless_there);
+    return dr_sql_each(&x, take_runs, e, "SELECT items FROM %s WHERE %s%s", ledger(&x, e),
+                       where(&x, e), x.syntax->delete_lock);
 }
 
 /* Returns whether any item is held. */
@@ -110,25 +97,18 @@ static bool add_runs(const struct dest_entry *e, struct dr_str *out)
 
 enum dr_code dest_entry_save(const struct dest_entry *e, struct dr_err *err)
 {
-    const struct dr_value operation = dest_text(e->op_uid);
-    DR_AUTO(str) struct dr_str sql = {0};
-    add_head(e, "UPDATE ", &sql);
-    dr_str_add(&sql, " SET items = '");
-    bool holds_any = add_runs(e, &sql);
-    dr_str_addc(&sql, '\'');
-    if (!holds_any) {
-        dr_str_clear(&sql);
-        add_head(e, "DELETE FROM ", &sql);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
+    DR_AUTO(str) struct dr_str runs = {0};
+    if (!add_runs(e, &runs)) {
+        return dr_sql_exec(&x, "DELETE FROM %s WHERE %s", ledger(&x, e), where(&x, e));
     }
-    add_where(e, &sql);
-    return dr_sqldb_exec(e->db, dr_str_text(&sql), &operation, 1, NULL, err);
+    return dr_sql_exec(&x, "UPDATE %s SET items = '%s' WHERE %s", ledger(&x, e), runs.data,
+                       where(&x, e));
 }
 
 enum dr_code dest_entry_exists(const struct dest_entry *e, bool *out, struct dr_err *err)
 {
-    const struct dr_value operation = dest_text(e->op_uid);
-    DR_AUTO(str) struct dr_str sql = {0};
-    add_head(e, "SELECT 1 FROM ", &sql);
-    add_where(e, &sql);
-    return dest_ask(e->db, dr_str_text(&sql), &operation, 1, out, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->db, NULL, err);
+    *out = dr_sql_number(&x, "SELECT 1 FROM %s WHERE %s", ledger(&x, e), where(&x, e)) != 0;
+    return x.rc;
 }

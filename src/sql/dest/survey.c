@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "obs/log.h"
 #include "sql/db/identity.h"
 #include "sql/db/sqldb_catalog.h"
@@ -63,10 +64,11 @@ static enum dr_code check_folder(struct survey *x, const char *file, struct dr_e
 static enum dr_code has_schema(const struct survey *x, const char *name, bool *out,
                                struct dr_err *err)
 {
-    const struct dr_value schema = dest_text(name);
-    *out = strcmp(name, "main") == 0;
-    return x->db == NULL ? DR_OK
-                         : dest_ask(x->db, dialects[x->dialect].has_schema, &schema, 1, out, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
+    dr_sql_bind_text(&sql, name);
+    *out = x->db == NULL ? strcmp(name, "main") == 0
+                         : dr_sql_number(&sql, "%s", dialects[x->dialect].has_schema) != 0;
+    return sql.rc;
 }
 
 /* "a.b" is the table b of the schema a if there is such a schema. */
@@ -151,14 +153,13 @@ static enum dr_code identify(const char *url, struct dr_store_identity *out, str
 /* Unlike the system identifier, this needs no privilege, and differs in a promoted copy. */
 static enum dr_code is_same_postgres(const struct survey *x, bool *out, struct dr_err *err)
 {
-    static const char sql[] = "SELECT concat(pg_postmaster_start_time(), current_database())";
-    struct dr_value v[2] = {0};
-    enum dr_code rc = dr_sqldb_value(x->source, sql, NULL, 0, x->arena, &v[0], out, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_value(x->db, sql, NULL, 0, x->arena, &v[1], out, err);
-    }
-    *out = rc == DR_OK && dr_value_compare(&v[0], &v[1]) == 0;
-    return rc;
+    static const char query[] = "SELECT concat(pg_postmaster_start_time(), current_database())";
+    DR_AUTO(script) struct dr_sql_script source = dr_sql_script(x->source, x->arena, err);
+    DR_AUTO(script) struct dr_sql_script dest = dr_sql_script(x->db, x->arena, err);
+    const char *at_source = dr_sql_string(&source, query);
+    DR_TRY(source.rc);
+    *out = dr_is_same_text(at_source, dr_sql_string(&dest, query));
+    return dest.rc;
 }
 
 /* Whether a schema and a name mean the same table on both connections. */
@@ -180,12 +181,10 @@ static enum dr_code is_same_place(const struct survey *x, bool *out, struct dr_e
                file[0].st_dev == file[1].st_dev && file[0].st_ino == file[1].st_ino;
         return DR_OK;
     }
-    enum dr_code rc = identify(x->s->source.url, &identity[0], err);
-    if (rc == DR_OK) {
-        rc = identify(x->s->dest.url, &identity[1], err);
-    }
-    *out = rc == DR_OK && shares_server(identity[0].database, identity[1].database);
-    return rc;
+    DR_TRY(identify(x->s->source.url, &identity[0], err));
+    DR_TRY(identify(x->s->dest.url, &identity[1], err));
+    *out = shares_server(identity[0].database, identity[1].database);
+    return DR_OK;
 }
 
 static bool is_source(const struct survey *x, const char *schema, const char *table)
@@ -202,12 +201,16 @@ static enum dr_code check_apart(struct survey *x, struct dr_err *err)
         "up(at, other) AS (SELECT a, b FROM pair UNION SELECT b, a FROM pair UNION SELECT "
         "inhparent, other FROM pg_inherits, up WHERE inhrelid = at) "
         "SELECT 1 FROM up WHERE at = other";
-    const struct dr_value names[] = {dest_text(x->from->quoted), dest_text(x->table->quoted)};
+
     bool is_near = false;
     bool is_itself = is_source(x, x->table->schema, x->table->name);
     DR_TRY(is_same_place(x, &is_near, err));
     if (is_near && x->dialect == DR_SQL_POSTGRES) {
-        DR_TRY(dest_ask(x->db, kin_sql, names, 2, &is_itself, err));
+        DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
+        dr_sql_bind_text(&sql, x->from->quoted);
+        dr_sql_bind_text(&sql, x->table->quoted);
+        is_itself = dr_sql_number(&sql, kin_sql) != 0;
+        DR_TRY(sql.rc);
     }
     if (!is_near) {
         return DR_OK;
@@ -314,9 +317,12 @@ static enum dr_code check_key(struct survey *x, struct dr_err *err)
     DR_TRY(x->shape.key.count == 0 ? check_keyless(x, err) : DR_OK);
     bool has_index = x->shape.key.count == 0;
     for (uint32_t k = 0; !has_index && k < x->shape.key.count; k++) {
-        const struct dr_value param[] = {dest_text(x->table->schema), dest_text(x->table->name),
-                                         dest_text(x->shape.column[x->shape.key.at[k]].name)};
-        DR_TRY(dest_ask(x->db, dialects[x->dialect].has_index, param, 3, &has_index, err));
+        DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
+        dr_sql_bind_text(&sql, x->table->schema);
+        dr_sql_bind_text(&sql, x->table->name);
+        dr_sql_bind_text(&sql, x->shape.column[x->shape.key.at[k]].name);
+        has_index = dr_sql_number(&sql, "%s", dialects[x->dialect].has_index) != 0;
+        DR_TRY(sql.rc);
     }
     if (!has_index) {
         begin_warning(x);
@@ -351,9 +357,8 @@ static enum dr_code need(const struct survey *x, const char *privilege, const ch
     if (x->dialect == DR_SQL_MARIADB) {
         rc = dr_sqldb_may_prepare(x->db, sql, &may, err);
     } else if (x->dialect == DR_SQL_POSTGRES) {
-        const char *explain = sql == NULL ? NULL : dr_arena_printf(x->arena, "EXPLAIN %s", sql);
-        rc = explain == NULL ? dr_fail_nomem(err)
-                             : dr_sqldb_exec(x->db, explain, NULL, 0, NULL, err);
+        DR_AUTO(script) struct dr_sql_script explain = dr_sql_script(x->db, x->arena, err);
+        rc = dr_sql_exec(&explain, "EXPLAIN %s", sql);
         may = rc != DR_DENIED;
     }
     return may ? rc
@@ -366,7 +371,7 @@ static enum dr_code need_rows(const struct survey *x, const char *table, const c
                               const char *values, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    dest_add_name(x->s->dest.schema, table, &text);
+    dr_sql_quote_table(&text, x->s->dest.schema, table);
     const char *name = dr_str_text(&text);
     const struct {
         const char *privilege, *sql;
@@ -411,15 +416,16 @@ static enum dr_code need_history_rows(const struct survey *x, struct dr_err *err
 
 static enum dr_code need_create(const struct survey *x, bool is_ledger, struct dr_err *err)
 {
-    const struct dr_value schema = dest_text(x->s->dest.schema);
-    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, err);
+    DR_AUTO(str) struct dr_str create = {0};
     bool may = true;
-    DR_TRY(dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &sql, err));
+    DR_TRY(dest_add_create(x->db, x->s->dest.schema, is_ledger ? NULL : &x->shape, &create, err));
     if (x->dialect == DR_SQL_MARIADB) {
-        DR_TRY(dr_sqldb_may_prepare(x->db, dr_str_text(&sql), &may, err));
+        DR_TRY(dr_sqldb_may_prepare(x->db, dr_str_text(&create), &may, err));
     } else if (x->dialect == DR_SQL_POSTGRES) {
-        DR_TRY(dest_ask(x->db, "SELECT has_schema_privilege(?::text, 'CREATE')", &schema, 1, &may,
-                        err));
+        dr_sql_bind_text(&sql, x->s->dest.schema);
+        may = dr_sql_number(&sql, "SELECT has_schema_privilege(?::text, 'CREATE')") != 0;
+        DR_TRY(sql.rc);
     }
     if (may) {
         return DR_OK;
@@ -456,14 +462,10 @@ static enum dr_code check_privileges(const struct survey *x, struct dr_err *err)
 /* CREATE TABLE IF NOT EXISTS would pass over a view of that name. */
 static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str sql = {0};
-    struct dr_err ignored = {0};
-    bool unused = false;
-    dr_str_add(&sql, "SELECT 1 FROM ");
-    dest_add_name(x->s->dest.schema, x->s->dest.table, &sql);
-    dr_str_add(&sql, " WHERE 1 = 0");
-    bool is_taken = dest_ask(x->db, dr_str_text(&sql), NULL, 0, &unused, &ignored) == DR_OK;
-    return is_taken
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->arena, NULL);
+    dr_sql_number(&sql, "SELECT 1 FROM %s WHERE 1 = 0",
+                  dr_sql_table_name(&sql, x->s->dest.schema, x->s->dest.table));
+    return dr_sql_ok(&sql)
                ? dr_fail(err, DR_REFUSED,
                          "it is a view or a foreign table; name a plain table with --dest-table")
                : DR_OK;
@@ -481,32 +483,26 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
     if (x->db == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dest_read_shape(x->schema, x->arena, &x->shape, err);
-    if (rc == DR_OK) {
-        dest_aim_shape(&x->shape, to);
-        rc = dest_describe(x->db, to->schema, to->table, &x->table, err);
+    DR_TRY(dest_read_shape(x->schema, x->arena, &x->shape, err));
+    dest_aim_shape(&x->shape, to);
+    DR_TRY(dest_describe(x->db, to->schema, to->table, &x->table, err));
+    DR_TRY(dest_describe(x->db, to->schema, DEST_LEDGER, &x->ledger, err));
+    if (x->ledger != NULL && !x->ledger->is_transactional) {
+        return dr_fail(err, DR_REFUSED,
+                       "the table " DEST_LEDGER " has no transactions; give it ENGINE=InnoDB");
     }
-    if (rc == DR_OK) {
-        rc = dest_describe(x->db, to->schema, DEST_LEDGER, &x->ledger, err);
-    }
-    if (rc == DR_OK && x->ledger != NULL && !x->ledger->is_transactional) {
-        rc = dr_fail(err, DR_REFUSED,
-                     "the table " DEST_LEDGER " has no transactions; give it ENGINE=InnoDB");
-    }
-    if (rc == DR_OK) {
-        rc = x->table != NULL ? check_table(x, err) : check_name_free(x, err);
-    }
+    DR_TRY(x->table != NULL ? check_table(x, err) : check_name_free(x, err));
     const char *warning = NULL;
-    if (rc == DR_OK && (x->table == NULL || x->ledger == NULL)) {
-        rc =
-            dr_dest_check_subscribers(x->db, to->schema, x->table == NULL ? to->table : DEST_LEDGER,
-                                      NULL, x->arena, &warning, err);
+    if (x->table == NULL || x->ledger == NULL) {
+        DR_TRY(dr_dest_check_subscribers(x->db, to->schema,
+                                         x->table == NULL ? to->table : DEST_LEDGER, NULL, x->arena,
+                                         &warning, err));
     }
     if (warning != NULL) {
         begin_warning(x);
         dr_str_add(&x->warning, warning);
     }
-    return rc == DR_OK ? check_privileges(x, err) : rc;
+    return check_privileges(x, err);
 }
 
 static enum dr_code describe_source(struct survey *x, struct dr_err *err)
