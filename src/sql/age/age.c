@@ -8,6 +8,7 @@
 #include "base/instant.h"
 #include "base/zone.h"
 #include "sql/age/age.h"
+#include "sql/db/script.h"
 #include "sql/legal/legal.h"
 #include "sql/select/columns.h"
 
@@ -235,21 +236,28 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
+static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct writing *w,
+                            struct dr_err *err)
+{
+    DR_TRY(begin(db, x, w, err));
+    if (!may_hold(w, x->age->type)) {
+        return dr_fail(err, DR_INPUT, "%s.%s has the type %s, which cannot hold %s", x->table,
+                       w->column->name, w->column->type,
+                       x->age->type == DR_TIME_UNKNOWN ? "a time"
+                                                       : dr_time_type_words(x->age->type));
+    }
+    if (w->dialect->clock == NULL) {
+        x->usual_s = dr_age_offset_here_s(dr_wall_now());
+    } else {
+        DR_TRY(dr_sqldb_query(db, w->dialect->clock, NULL, 0, take_clock, x, err));
+    }
+    return probe(db, w, x, err);
+}
+
 enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struct dr_err *err)
 {
     struct writing w;
-    enum dr_code rc = begin(db, x, &w, err);
-    if (rc == DR_OK && !may_hold(&w, x->age->type)) {
-        rc = dr_fail(err, DR_INPUT, "%s.%s has the type %s, which cannot hold %s", x->table,
-                     w.column->name, w.column->type,
-                     x->age->type == DR_TIME_UNKNOWN ? "a time" : dr_time_type_words(x->age->type));
-    }
-    if (rc == DR_OK && w.dialect->clock == NULL) {
-        x->usual_s = dr_age_offset_here_s(dr_wall_now());
-    } else if (rc == DR_OK) {
-        rc = dr_sqldb_query(db, w.dialect->clock, NULL, 0, take_clock, x, err);
-    }
-    return end(&w, rc == DR_OK ? probe(db, &w, x, err) : rc);
+    return end(&w, examine(db, x, &w, err));
 }
 
 /* ---- the condition ---- */
@@ -376,27 +384,20 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
     return rc;
 }
 
-static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t count,
-                              struct dr_err *err)
-{
-    ++*(int *)arg;
-    return DR_OK;
-}
-
 /* A UNION compares as its column does, whether a type or a collation decides that. */
 enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
                                       const struct dr_sql_column *c, struct dr_arena *a,
                                       const char **warning_out, struct dr_err *err)
 {
-    int rows = 0;
     if (c->logical != DR_LOGICAL_TEXT && !c->ignores_case &&
         dr_sqldb_info(db)->dialect != DR_SQL_SQLITE) {
         return DR_OK;
     }
-    const char *sql = dr_arena_printf(
-        a, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'", c->quoted, t->quoted);
-    DR_TRY(dr_sqldb_query(db, sql, NULL, 0, count_row, &rows, err));
-    if (rows == 1) {
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, a, err);
+    dr_sql_number(&sql, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'",
+                  c->quoted, t->quoted);
+    DR_TRY(sql.rc);
+    if (sql.count == 1) {
         *warning_out = dr_arena_printf(
             a,
             "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
@@ -405,37 +406,35 @@ enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_t
     return DR_OK;
 }
 
-enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
-                               struct dr_err *err)
+static enum dr_code settle(struct dr_sqldb *db, struct dr_sql_age *x, struct writing *w,
+                           struct dr_err *err)
 {
     const struct dr_sql_reading own = {.dialect = dr_sqldb_info(db)->dialect,
                                        .quotes_enclose_names = true};
+    DR_TRY(begin(db, x, w, err));
+    DR_TRY(choose_type(w, x, err));
+    x->age->reading = describe(w);
+    DR_TRY(add_condition(w, err));
+    if (x->age->group_count > 0) {
+        const struct dr_sql_column *tenant = NULL;
+        DR_TRY(selection_find_column(w->table, "older_than.tenant", x->age->tenant, &tenant, err));
+        DR_TRY(dr_sql_warn_of_spellings(db, w->table, tenant, x->arena, &x->tenant_warning, err));
+    }
+    if (w->sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
+        return dr_fail(err, DR_INPUT,
+                       "older_than.ages: the condition would exceed %d bytes; use fewer different "
+                       "ages, or leave out the tenants that have the default",
+                       DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3);
+    }
+    return dr_sql_translate(&own, "older_than", w->sql.data, x->arena, &x->condition, err);
+}
+
+enum dr_code dr_sql_age_settle(struct dr_sqldb *db, struct dr_sql_age *x, dr_wall_ms here,
+                               struct dr_err *err)
+{
     struct writing w;
     dr_age_fix(x->age, here, x->now);
-    enum dr_code rc = begin(db, x, &w, err);
-    if (rc == DR_OK) {
-        rc = choose_type(&w, x, err);
-    }
-    if (rc == DR_OK) {
-        x->age->reading = describe(&w);
-        rc = add_condition(&w, err);
-    }
-    const struct dr_sql_column *tenant = NULL;
-    if (rc == DR_OK && x->age->group_count > 0 &&
-        (rc = selection_find_column(w.table, "older_than.tenant", x->age->tenant, &tenant, err)) ==
-            DR_OK) {
-        rc = dr_sql_warn_of_spellings(db, w.table, tenant, x->arena, &x->tenant_warning, err);
-    }
-    if (rc == DR_OK && w.sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
-        rc = dr_fail(err, DR_INPUT,
-                     "older_than.ages: the condition would exceed %d bytes; use fewer different "
-                     "ages, or leave out the tenants that have the default",
-                     DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_translate(&own, "older_than", w.sql.data, x->arena, &x->condition, err);
-    }
-    return end(&w, rc);
+    return end(&w, settle(db, x, &w, err));
 }
 
 /* ---- the oldest row ---- */
@@ -471,39 +470,35 @@ static enum dr_code add_unheld(struct dr_sqldb *db, struct writing *w, struct dr
     if (!dr_legal_has_holds(x->holds)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sql_table_read(db, x->schema, x->table, DR_SQL_FOR_GUARDS, &t, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_legal_read(db, x->holds, t, x->arena, &legal, err);
-    }
+    DR_TRY(dr_sql_table_read(db, x->schema, x->table, DR_SQL_FOR_GUARDS, &t, err));
+    DR_TRY(dr_sql_legal_read(db, x->holds, t, x->arena, &legal, err));
     dr_sql_legal_add(&legal, &w->sql, &(bool){false});
-    return rc;
+    return DR_OK;
+}
+
+static enum dr_code find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x, const char *where,
+                                const char *zone, struct writing *w, struct dr_err *err)
+{
+    const bool has_groups = x->age->group_count > 0;
+    DR_TRY(begin(db, x, w, err));
+    dr_str_add(&w->sql, has_groups ? "SELECT " : "SELECT 0");
+    DR_TRY(has_groups ? add_case(w, true, err) : DR_OK);
+    dr_str_add(&w->sql, ", ");
+    add_template(w, w->column->logical == DR_LOGICAL_TIMESTAMPTZ ? w->dialect->instant : "min(@c)",
+                 0);
+    dr_str_addf(&w->sql, " FROM %s WHERE ", w->table->quoted);
+    dr_sql_add_where(&w->sql, where);
+    DR_TRY(add_unheld(db, w, err));
+    dr_str_add(&w->sql, has_groups ? " GROUP BY 1" : "");
+    DR_TRY(selection_enter_zone(db, zone, x->arena, err));
+    return query(db, w, take_oldest, w, err);
 }
 
 enum dr_code dr_sql_age_find_oldest(struct dr_sqldb *db, const struct dr_sql_age *x,
                                     const char *where, const char *zone, struct dr_err *err)
 {
     struct writing w;
-    const bool has_groups = x->age->group_count > 0;
-    enum dr_code rc = begin(db, x, &w, err);
-    dr_str_add(&w.sql, has_groups ? "SELECT " : "SELECT 0");
-    if (rc == DR_OK && has_groups) {
-        rc = add_case(&w, true, err);
-    }
-    if (rc == DR_OK) {
-        dr_str_add(&w.sql, ", ");
-        add_template(
-            &w, w.column->logical == DR_LOGICAL_TIMESTAMPTZ ? w.dialect->instant : "min(@c)", 0);
-        dr_str_addf(&w.sql, " FROM %s WHERE ", w.table->quoted);
-        dr_sql_add_where(&w.sql, where);
-        rc = add_unheld(db, &w, err);
-    }
-    if (rc == DR_OK) {
-        dr_str_add(&w.sql, has_groups ? " GROUP BY 1" : "");
-        rc = selection_enter_zone(db, zone, x->arena, err);
-    }
-    if (rc == DR_OK) {
-        rc = query(db, &w, take_oldest, &w, err);
-    }
+    enum dr_code rc = find_oldest(db, x, where, zone, &w, err);
     dr_sqldb_rollback(db);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
         dr_err_clear(err);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "sql/db/script.h"
 #include "sql/legal/legal_private.h"
 
 /* ---- how a hold relates to a table ---- */
@@ -204,32 +205,22 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
     return DR_OK;
 }
 
-static enum dr_code ignore_row(void *arg, const struct dr_value *v, uint32_t count,
-                               struct dr_err *err)
-{
-    return DR_OK;
-}
-
 /* Fails if row security may hide from this login what the condition looks up. That of the table
  * itself does no harm, so a row of NULLs then stands in for it. */
 static enum dr_code check_sight(const struct reading *g, const json_t *hold, struct dr_err *err)
 {
-    static const struct dr_sqldb_setting strict = {"SET row_security = off", "RESET row_security"};
     const struct dr_sql_table *t = g->table;
-    DR_AUTO(str) struct dr_str sql = {0};
     if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
         return DR_OK;
     }
-    dr_str_add(&sql, "SELECT ");
-    add_held(hold, t->name, &sql);
-    dr_str_addf(&sql, t->has_row_security ? " FROM (SELECT (NULL::%s).*) " : " FROM %s", t->quoted);
-    if (t->has_row_security) {
-        dr_sql_quote_name(&sql, t->name);
-    }
-    dr_str_add(&sql, " LIMIT 1");
-    const enum dr_code rc =
-        dr_sqldb_run_with(g->db, &strict, sql.data, NULL, 0, NULL, ignore_row, NULL, err);
-    return hold_is_rejection(rc) && rc != DR_DENIED ? DR_OK : rc;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(g->db, g->arena, err);
+    x.setting = (struct dr_sqldb_setting){"SET row_security = off", "RESET row_security"};
+    dr_str_add(&x.text, "SELECT ");
+    add_held(hold, t->name, &x.text);
+    dr_str_addf(&x.text, t->has_row_security ? " FROM (SELECT (NULL::%s).*) " : " FROM %s",
+                t->quoted);
+    dr_sql_number(&x, "%s LIMIT 1", t->has_row_security ? dr_sql_name(&x, t->name) : "");
+    return hold_is_rejection(x.rc) && x.rc != DR_DENIED ? DR_OK : x.rc;
 }
 
 static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
@@ -415,18 +406,14 @@ enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds 
                                const char *schema, const char *table, const char **name_out,
                                struct dr_err *err)
 {
-    struct dr_sql_table *t = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     struct dr_sql_legal legal = {0};
-    enum dr_code rc = dr_sql_table_read(db, schema != NULL ? schema : dr_sqldb_info(db)->schema,
-                                        table, DR_SQL_FOR_GUARDS, &t, err);
+    const enum dr_code rc = dr_sql_table_read(
+        db, schema != NULL ? schema : dr_sqldb_info(db)->schema, table, DR_SQL_FOR_GUARDS, &t, err);
     *name_out = NULL;
     if (rc != DR_OK) {
         return rc == DR_NOT_FOUND ? DR_OK : rc;
     }
-    rc = dr_sql_legal_read(db, holds, t, t->arena, &legal, err);
-    if (rc == DR_OK) {
-        rc = find_obstacle(db, t, &legal, name_out, err);
-    }
-    dr_sql_table_destroy(t);
-    return rc;
+    DR_TRY(dr_sql_legal_read(db, holds, t, t->arena, &legal, err));
+    return find_obstacle(db, t, &legal, name_out, err);
 }

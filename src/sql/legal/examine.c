@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <text/sql/legal/postgres_kin.sql.h>
 
+#include "sql/db/script.h"
 #include "sql/legal/legal_private.h"
 #include "store/sharded.h"
 
@@ -64,17 +65,14 @@ static enum dr_code record_path(const struct examining *x, const struct dr_sql_t
         "JOIN pg_catalog.pg_operator ON oprleft IN (t.oid, typbasetype) "
         "WHERE attrelid = ?::text::regclass AND oprnamespace <> 'pg_catalog'::regnamespace "
         "AND strpos(lower(?::text), lower(attname::text COLLATE \"default\")) > 0 LIMIT 1";
-    const struct dr_value param[] = {hold_parameter(t->quoted),
-                                     hold_parameter(hold_own_condition(hold))};
-    struct dr_value unused;
+    DR_AUTO(script) struct dr_sql_script script = dr_sql_script(x->db, x->arena, err);
     const char *path = NULL;
-    bool is_needed = false;
-    DR_TRY(dr_sqldb_value(x->db, sql, param, 2, x->arena, &unused, &is_needed, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || !is_needed ||
-        (rc = dr_sql_read_path(x->db, x->arena, &path, err)) != DR_OK) {
-        return rc;
+    dr_sql_bind_text(&script, t->quoted);
+    dr_sql_bind_text(&script, hold_own_condition(hold));
+    if (dr_sql_number(&script, sql) == 0) {
+        return script.rc;
     }
+    DR_TRY(dr_sql_read_path(x->db, x->arena, &path, err));
     return dr_json_set(hold, "path", json_string(path), err);
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/unicode.h"
+#include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024 };
@@ -71,12 +72,8 @@ static enum dr_code evaluate(struct fixing *x, bool is_sample, struct dr_err *er
  * fails instead. Where the client's DELETE would go on, drover's must not see the expression. */
 static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 {
-    /* SHOW WARNINGS would be prepared, which clears them in MySQL. */
-    static const char *const ask[] = {
-        "GET DIAGNOSTICS @drover_last = NUMBER",
-        "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO"};
-    uint64_t has_warned = 0;
-    uint64_t is_strict = 0;
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, err);
+
     enum dr_code rc = evaluate(x, false, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* it timed out, as the survey's count may */
         dr_sqldb_rollback(x->db);
@@ -84,17 +81,14 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
         rc = evaluate(x, true, err);
     }
     DR_TRY(rc);
-    for (size_t i = 0; i < sizeof ask / sizeof ask[0]; i++) {
-        DR_TRY(dr_sqldb_exec(x->db, ask[i], NULL, 0, NULL, err));
+    /* SHOW WARNINGS would be prepared, which clears them in MySQL. */
+    dr_sql_exec(&sql, "GET DIAGNOSTICS @drover_last = NUMBER");
+    dr_sql_exec(&sql, "GET DIAGNOSTICS CONDITION @drover_last @drover_code = MYSQL_ERRNO");
+    if (dr_sql_number(&sql, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)") == 0) {
+        return sql.rc;
     }
-    DR_TRY(dr_sqldb_query(x->db, "SELECT IFNULL(@drover_code IN (1292, 1411), 0)", NULL, 0,
-                          add_count, &has_warned, err));
-    if (has_warned == 0) {
-        return DR_OK;
-    }
-    rc = dr_sqldb_query(x->db, "SELECT @@global.sql_mode LIKE '%STRICT%'", NULL, 0, add_count,
-                        &is_strict, err);
-    if (rc == DR_OK && is_strict > 0 && dr_sqldb_info(x->db)->is_mysql) {
+    if (dr_sql_number(&sql, "SELECT @@global.sql_mode LIKE '%%STRICT%%'") > 0 &&
+        dr_sqldb_info(x->db)->is_mysql) {
         return dr_fail(
             err, DR_INPUT,
             "where: it reads a text as a number or date, which fails for some rows, so "
@@ -111,7 +105,7 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
                 dr_sql_has_name(x->selection->where, x->table->column[i].name);
         }
     }
-    return rc;
+    return sql.rc;
 }
 
 /* ---- how rows are named ---- */
@@ -380,19 +374,16 @@ static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     choose_names(x);
-    enum dr_code rc = selection_enter_zone(x->db, x->selection->zone, x->arena, err);
-    if (rc == DR_OK) {
-        rc =
-            x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err);
+    DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
+    DR_TRY(x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err));
+    if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
+        DR_TRY(check_twins(x, err));
     }
-    if (rc == DR_OK && x->slice.parts == 0 && x->selection->pinned_max == 0) {
-        rc = check_twins(x, err);
-    }
-    if (rc == DR_OK && x->verdict.asked_again.len > 0) {
+    if (x->verdict.asked_again.len > 0) {
         x->fixed->asked_again = dr_arena_strdup(x->arena, x->verdict.asked_again.data);
     }
     x->fixed->why = x->verdict.why;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code rank(struct fixing *x, struct dr_err *err)
@@ -427,24 +418,17 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     return s->list != NULL ? read_list(x, err) : DR_OK;
 }
 
-static enum dr_code take_any(void *arg, const struct dr_value *v, uint32_t count,
-                             struct dr_err *err)
-{
-    *(enum dr_extent *)arg = DR_EXTENT_PART;
-    return DR_OK;
-}
-
 /* Whether the table has more rows than were fixed. That reads no more rows than the purge will. */
 static enum dr_extent find_extent(const struct fixing *x)
 {
     const struct dr_sql_table *t = x->table;
-    enum dr_extent extent = x->fixed->rows == 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
-    const char *sql =
-        dr_arena_printf(x->scratch, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
-                        t->quoted, (unsigned long long)x->fixed->rows);
-    return dr_sqldb_query(x->db, sql, NULL, 0, take_any, &extent, NULL) == DR_OK
-               ? extent
-               : DR_EXTENT_UNKNOWN;
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, x->scratch, NULL);
+    const bool has_other =
+        dr_sql_number(&sql, "SELECT 1 FROM %s%s LIMIT 1 OFFSET %llu", dr_sql_table_only(t),
+                      t->quoted, (unsigned long long)x->fixed->rows) != 0;
+    return !dr_sql_ok(&sql)                   ? DR_EXTENT_UNKNOWN
+           : has_other || x->fixed->rows == 0 ? DR_EXTENT_PART
+                                              : DR_EXTENT_ALL;
 }
 
 enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selection *s,

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/zone.h"
+#include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
@@ -21,25 +22,18 @@ static bool is_rejected(enum dr_code rc)
     return rc == DR_INPUT || rc == DR_NOT_FOUND;
 }
 
-static enum dr_code ignore_row(void *arg, const struct dr_value *v, uint32_t count,
-                               struct dr_err *err)
-{
-    return DR_OK;
-}
-
 static enum dr_code accepts(void *arg, const char *expression, bool *out, struct dr_err *err)
 {
     const struct dr_sql_moment *m = arg;
-    DR_AUTO(str) struct dr_str sql = {0};
-    dr_str_addf(&sql, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
-    dr_sql_add_where(&sql, expression);
-    enum dr_code rc = dr_sqldb_query(m->db, sql.data, NULL, 0, ignore_row, NULL, err);
-    *out = rc == DR_OK;
-    if (is_rejected(rc)) {
-        dr_err_clear(err);
-        return DR_OK;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(m->db, NULL, err);
+    dr_str_addf(&x.text, "EXPLAIN SELECT 1 FROM %s WHERE ", m->from);
+    dr_sql_add_where(&x.text, expression);
+    dr_sql_send_number(&x);
+    *out = dr_sql_ok(&x);
+    if (is_rejected(x.rc)) {
+        dr_sql_forgive(&x, x.rc);
     }
-    return rc;
+    return x.rc;
 }
 
 static enum dr_code read_setting(const struct dr_sql_moment *m, const char *sql, struct dr_arena *a,

@@ -371,13 +371,10 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err)
 {
-    struct judge j = {
-        .selection = s, .table = t, .arena = a, .verdict = out, .doubts = json_object()};
+    DR_AUTO(json) json_t *doubts = json_object();
+    struct judge j = {.selection = s, .table = t, .arena = a, .verdict = out, .doubts = doubts};
     selection_tokens_read(s->where, a, &j.tokens);
-    enum dr_code rc = read_doubts(db, &j, err);
-    if (rc == DR_OK) {
-        judge_terms(&j, (struct term){0, j.tokens.count}, 0);
-    }
-    json_decref(j.doubts);
-    return rc;
+    DR_TRY(read_doubts(db, &j, err));
+    judge_terms(&j, (struct term){0, j.tokens.count}, 0);
+    return DR_OK;
 }

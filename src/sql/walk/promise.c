@@ -115,7 +115,7 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
     const char *reason = NULL;
     begin_terms(&terms, t, out);
     enum dr_code rc = DR_OK;
-    if (rc == DR_OK && is_postgres(t->db)) {
+    if (is_postgres(t->db)) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table),
                                          text_value(t->alias != NULL ? t->alias : "")};
         rc = dr_sqldb_catalog_query(t->db, promise_constraints_sql, param, 3, take_constraint,
@@ -124,7 +124,7 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
             dr_arena_printf(t->arena, "the server would not take them back under constraint %s",
                             dr_str_text(&terms.names));
         out->remedy = "correct the rows or drop the constraint";
-    } else if (rc == DR_OK) {
+    } else {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
         rc = dr_sqldb_catalog_query(
             t->db,
@@ -228,26 +228,22 @@ static enum dr_code refuse_privileges(const struct dr_sql_table *t, struct dr_er
 enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
                                   const char **obstacle_out, struct dr_err *err)
 {
-    struct dr_sql_table *table = NULL;
+    DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
     *obstacle_out = NULL;
     DR_TRY(dr_sql_table_read(t->db, t->schema, t->table, DR_SQL_STORAGE | DR_SQL_PRIVILEGES, &table,
                              err));
     /* A login that only reads may still look at a plan. */
     struct dr_sql_privileges *may = &table->privileges;
-    enum dr_code rc = DR_OK;
     if (is_recreated && table->dialect == DR_SQL_MARIADB) { /* its catalog cannot tell */
-        rc = dr_sqldb_may_prepare(
+        DR_TRY(dr_sqldb_may_prepare(
             t->db, dr_arena_printf(table->arena, "CREATE TABLE %s (a int)", table->quoted),
-            &may->may_create, err);
+            &may->may_create, err));
     }
-    if (rc == DR_OK && may->may_delete &&
-        (!may->may_insert || (is_recreated && !may->may_create))) {
-        rc = refuse_privileges(table, err);
-    } else if (rc == DR_OK) {
-        *obstacle_out = find_obstacle(dr_sqldb_info(t->db), table);
+    if (may->may_delete && (!may->may_insert || (is_recreated && !may->may_create))) {
+        return refuse_privileges(table, err);
     }
-    dr_sql_table_destroy(table);
-    return rc;
+    *obstacle_out = find_obstacle(dr_sqldb_info(t->db), table);
+    return DR_OK;
 }
 
 /* ---- the transaction ---- */
