@@ -37,12 +37,12 @@ static enum dr_code restore_and_compare(struct rehearsal *r, struct dr_err *err)
         rc = dr_sql_batch_rehearse(&b, r->check, err);
     }
     sql_store_batch_fini(&b);
-    return rc == DR_OK ? dr_sql_promise_check_deferred(r->store->db, err) : rc;
+    return rc == DR_OK ? dr_sql_undo_check_deferred(r->store->db, err) : rc;
 }
 
 static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
 {
-    DR_TRY(dr_sql_promise_begin(r->store->db, err));
+    DR_TRY(dr_sql_undo_check_begin(r->store->db, err));
     DR_TRY(read_some(r, err));
     if (r->batch->count == 0) {
         return DR_OK;
@@ -86,7 +86,7 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
     }
     DR_TRY(dr_batch_create(&r.batch, err));
     enum dr_code rc = run_rehearsal(&r, err);
-    dr_sql_promise_end(s->db);
+    dr_sql_undo_check_end(s->db);
     sql_store_table_forget(s, range->collection);
     const char *obstacle = name_obstacle(&r, rc);
     dr_batch_destroy(r.batch);

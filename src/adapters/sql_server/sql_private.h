@@ -12,8 +12,8 @@
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
 #include "sql/walk/key_list.h"
-#include "sql/walk/promise.h"
 #include "sql/walk/survey.h"
+#include "sql/walk/undo_check.h"
 #include "store/store.h"
 
 enum {
@@ -414,7 +414,7 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
                               struct dr_collection *c);
 enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w);
 
-/* ---- promise.c, rehearse.c ---- */
+/* ---- undo_check.c, rehearse.c ---- */
 enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err);
 /* Narrows a walk to the rows that could be put back, unless it allows misfits. */

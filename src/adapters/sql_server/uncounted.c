@@ -11,10 +11,10 @@ enum look { FROM_LAST, FROM_FIRST, ANYWHERE, LOOKS };
 /* False if the server gave no answer. */
 static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
 {
-    q->rc = is_brief ? dr_sql_promise_begin(q->db, NULL) : DR_OK;
+    q->rc = is_brief ? dr_sql_undo_check_begin(q->db, NULL) : DR_OK;
     *out = dr_sql_send_number(q);
     if (is_brief) {
-        dr_sql_promise_end(q->db);
+        dr_sql_undo_check_end(q->db);
     }
     return dr_sql_ok(q);
 }

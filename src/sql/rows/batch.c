@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "sql/rows/mask.h"
-#include "sql/walk/promise.h"
+#include "sql/walk/undo_check.h"
 
 /* ---- writing ---- */
 

@@ -37,7 +37,7 @@ static enum dr_code take_condition(void *arg, const struct dr_value *v, uint32_t
     return DR_OK;
 }
 
-enum dr_code dr_sql_sight_misfits(const struct dr_sql_promise_table *t,
+enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
                                   struct dr_sql_condition *out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};

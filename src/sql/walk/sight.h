@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 #include "sql/table/table.h"
-#include "sql/walk/promise.h"
+#include "sql/walk/undo_check.h"
 
 /* For a plan. Notes the table's policies in `moment`, and adds to its "warning" the other tables
  * with row security that a subquery of `where` reads. */
@@ -13,7 +13,7 @@ DR_MUST enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_
                                        const char *where, json_t *moment, struct dr_err *err);
 
 /* The rows that WITH CHECK would keep a rollback from putting back. */
-DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_promise_table *t,
+DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
                                           struct dr_sql_condition *out, struct dr_err *err);
 
 /* For a run. DR_REFUSED if the policies show the login no row, or are not those of `moment`, which

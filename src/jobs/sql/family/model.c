@@ -316,9 +316,9 @@ static void add_guard(struct family_model *m, const struct family_link *l)
 static void find_restorable(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
-    const struct dr_sql_promise_table table = {db->server, m->arena, t->schema, t->name, NULL};
+    const struct dr_sql_undo_check_table table = {db->server, m->arena, t->schema, t->name, NULL};
     if (db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
-        db->x.rc = dr_sql_promise_restorable(&table, &t->restorable, &db->err);
+        db->x.rc = dr_sql_undo_check_restorable(&table, &t->restorable, &db->err);
     }
     for (const struct family_link *l = t->links_up; l != NULL && t->restorable.sql != NULL;
          l = l->next_up) {

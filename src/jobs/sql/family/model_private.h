@@ -5,7 +5,7 @@
 #include "jobs/sql/family/db_private.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/rows.h"
-#include "sql/walk/promise.h"
+#include "sql/walk/undo_check.h"
 
 struct dr_collection;
 struct dr_request;

@@ -110,20 +110,20 @@ static void add_warnings(struct dr_plan *p)
     }
 }
 
-static void add_promise(struct dr_plan *p)
+static void add_undo_check(struct dr_plan *p)
 {
-    const json_t *promise = json_object_get(p->extra, "promise");
-    const json_t *warnings = json_object_get(promise, "warnings");
+    const json_t *undo_check = json_object_get(p->extra, "promise");
+    const json_t *warnings = json_object_get(undo_check, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
     }
-    if (dr_json_get_count(promise, "rehearsed") > 0) {
+    if (dr_json_get_count(undo_check, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
                           "rehearsed on %s of the rows: deleted, restored and found equal in a "
                           "transaction that was rolled back",
-                          dr_plan_count_text(p, dr_json_get_count(promise, "rehearsed")));
-    } else if (dr_json_get_text(promise, "obstacle") != NULL) {
-        dr_plan_add_scope(p, "rehearsal", "none (%s)", dr_json_get_text(promise, "obstacle"));
+                          dr_plan_count_text(p, dr_json_get_count(undo_check, "rehearsed")));
+    } else if (dr_json_get_text(undo_check, "obstacle") != NULL) {
+        dr_plan_add_scope(p, "rehearsal", "none (%s)", dr_json_get_text(undo_check, "obstacle"));
     }
 }
 
@@ -186,7 +186,7 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     add_selection(p);
     add_tables(p, tree);
     add_warnings(p);
-    add_promise(p);
+    add_undo_check(p);
     add_tree(p, tree);
     if (dr_json_get_count(p->extra, "rows") > 0) {
         add_steps(p, false);
@@ -201,7 +201,7 @@ void dr_sql_family_plan_linked(struct dr_plan *p)
     if (json_object_get(p->extra, DR_LINKED_TABLES) != NULL &&
         dr_json_get_count(p->extra, "rows") > 0) {
         add_warnings(p);
-        add_promise(p);
+        add_undo_check(p);
         add_steps(p, true);
     }
 }

@@ -243,11 +243,11 @@ void family_survey_keep(struct family_db *db, json_t *extra, struct dr_survey *s
 /* Releases what a survey's run holds, except its job, and returns its failure. */
 enum dr_code family_survey_end(struct family_run *r, struct dr_err *err);
 
-/* ---- promise.c ---- */
+/* ---- undo_check.c ---- */
 
 /* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
  * {"warnings": [TEXT], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
-json_t *family_promise(struct family_run *r);
+json_t *family_undo_check(struct family_run *r);
 
 /* ---- undo.c ---- */
 

@@ -141,8 +141,8 @@ static json_t *changing_json(const struct family_model *m)
     return list;
 }
 
-/* Takes the reference of `promise`. */
-static json_t *describe(const struct family_model *m, const json_t *job, json_t *promise)
+/* Takes the reference of `undo_check`. */
+static json_t *describe(const struct family_model *m, const json_t *job, json_t *undo_check)
 {
     struct tree tree = {
         .db = m->db, .lines = json_array(), .tables = json_array(), .names = json_array()};
@@ -170,8 +170,8 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
     return json_pack(
         "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o}", "held",
         (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
-        tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(promise, "rehearsed"),
-        "promise", promise, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
+        tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(undo_check, "rehearsed"),
+        "promise", undo_check, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
         tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
         json_object_get(job, "moment"), "spellings",
         warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m));
@@ -275,7 +275,7 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         }
         family_census_choose(r.model);
         family_census_count(r.model);
-        family_survey_keep(db, describe(r.model, job, family_promise(&r)), s);
+        family_survey_keep(db, describe(r.model, job, family_undo_check(&r)), s);
         find_oldest(r.model, &((struct dr_sql_purge *)request->details)->age);
     }
     return family_survey_end(&r, err);

@@ -14,7 +14,7 @@ struct checking {
     struct sql_store *store;
     struct dr_range range;
     struct dr_undo_check *check;
-    struct dr_sql_promise_table table;
+    struct dr_sql_undo_check_table table;
     struct dr_str warning;
 };
 
@@ -25,10 +25,10 @@ enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_w
     if (w->allows_misfits) {
         return DR_OK;
     }
-    const struct dr_sql_promise_table table = {
+    const struct dr_sql_undo_check_table table = {
         .db = s->db, .arena = t->arena, .schema = t->schema, .table = t->name};
     enum dr_code rc =
-        t->is_restorable_known ? DR_OK : dr_sql_promise_restorable(&table, &t->restorable, err);
+        t->is_restorable_known ? DR_OK : dr_sql_undo_check_restorable(&table, &t->restorable, err);
     t->is_restorable_known = rc == DR_OK;
     w->restorable = t->restorable.sql;
     return rc;
@@ -86,11 +86,11 @@ static enum dr_code may_meet(struct checking *k, const char *prefix, const char 
     if (condition == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sql_promise_begin(k->store->db, err);
+    enum dr_code rc = dr_sql_undo_check_begin(k->store->db, err);
     if (rc == DR_OK) {
         rc = count_selected(k, prefix, condition, 1, &rows, err);
     }
-    dr_sql_promise_end(k->store->db);
+    dr_sql_undo_check_end(k->store->db);
     *out = rows > 0 || rc == DR_BUSY;
     if (rc == DR_BUSY) {
         dr_err_clear(err);
@@ -99,7 +99,7 @@ static enum dr_code may_meet(struct checking *k, const char *prefix, const char 
     return rc;
 }
 
-typedef enum dr_code find_fn(const struct dr_sql_promise_table *t, struct dr_sql_condition *out,
+typedef enum dr_code find_fn(const struct dr_sql_undo_check_table *t, struct dr_sql_condition *out,
                              struct dr_err *err);
 
 static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err *err)
@@ -118,9 +118,9 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 {
     struct dr_sql_condition condition;
     bool is_met = false;
-    DR_TRY(warn_if_met(k, dr_sql_promise_large_objects, err));
+    DR_TRY(warn_if_met(k, dr_sql_undo_check_large_objects, err));
     DR_TRY(warn_if_met(k, dr_sql_sight_misfits, err));
-    DR_TRY(dr_sql_promise_restorable(&k->table, &condition, err));
+    DR_TRY(dr_sql_undo_check_restorable(&k->table, &condition, err));
     DR_TRY(may_meet(k, "NOT ", condition.sql, &is_met, err));
     if (is_met && k->range.allows_misfits) {
         dr_copy_text(k->check->misfit, sizeof k->check->misfit, condition.reason);
@@ -136,7 +136,8 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
 static enum dr_code check_planned(struct checking *k, struct dr_err *err)
 {
     const char *obstacle = NULL;
-    enum dr_code rc = dr_sql_promise_check(&k->table, k->check->is_recreated, &obstacle, err);
+    enum dr_code rc =
+        dr_sql_undo_check_privileges(&k->table, k->check->is_recreated, &obstacle, err);
     if (obstacle != NULL) {
         dr_copy_text(k->check->obstacle, sizeof k->check->obstacle, obstacle);
     }

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Implements sql/walk/promise.h. Nothing here changes a row. */
-#include "sql/walk/promise.h"
+/* Implements sql/walk/undo_check.h. Nothing here changes a row. */
+#include "sql/walk/undo_check.h"
 
 #include <inttypes.h>
 #include <string.h>
-#include <text/sql/walk/promise_constraints.sql.h>
+#include <text/sql/walk/undo_check_constraints.sql.h>
 
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
@@ -55,14 +55,14 @@ static const char *quote(struct dr_arena *a, const char *schema, const char *nam
 /* ---- conditions ---- */
 
 struct terms {
-    const struct dr_sql_promise_table *table;
+    const struct dr_sql_undo_check_table *table;
     const char *quoted;
     struct dr_str sql;
     struct dr_str names;
     int64_t packet_bytes;
 };
 
-static void begin_terms(struct terms *terms, const struct dr_sql_promise_table *t,
+static void begin_terms(struct terms *terms, const struct dr_sql_undo_check_table *t,
                         struct dr_sql_condition *out)
 {
     *out = (struct dr_sql_condition){0};
@@ -108,8 +108,8 @@ static enum dr_code take_large_column(void *arg, const struct dr_value *v, uint3
     return DR_OK;
 }
 
-enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
-                                       struct dr_sql_condition *out, struct dr_err *err)
+enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
+                                          struct dr_sql_condition *out, struct dr_err *err)
 {
     struct terms terms;
     const char *reason = NULL;
@@ -118,7 +118,7 @@ enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
     if (is_postgres(t->db)) {
         const struct dr_value param[] = {text_value(t->schema), text_value(t->table),
                                          text_value(t->alias != NULL ? t->alias : "")};
-        rc = dr_sqldb_catalog_query(t->db, promise_constraints_sql, param, 3, take_constraint,
+        rc = dr_sqldb_catalog_query(t->db, undo_check_constraints_sql, param, 3, take_constraint,
                                     &terms, err);
         reason =
             dr_arena_printf(t->arena, "the server would not take them back under constraint %s",
@@ -159,8 +159,8 @@ static enum dr_code take_object_column(void *arg, const struct dr_value *v, uint
     return DR_OK;
 }
 
-enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
-                                          struct dr_sql_condition *out, struct dr_err *err)
+enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,
+                                             struct dr_sql_condition *out, struct dr_err *err)
 {
     struct terms terms;
     begin_terms(&terms, t, out);
@@ -225,8 +225,9 @@ static enum dr_code refuse_privileges(const struct dr_sql_table *t, struct dr_er
                    without_undo);
 }
 
-enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
-                                  const char **obstacle_out, struct dr_err *err)
+enum dr_code dr_sql_undo_check_privileges(const struct dr_sql_undo_check_table *t,
+                                          bool is_recreated, const char **obstacle_out,
+                                          struct dr_err *err)
 {
     DR_AUTO(sql_table) struct dr_sql_table *table = NULL;
     *obstacle_out = NULL;
@@ -273,19 +274,19 @@ static const struct dr_sqldb_setting *find_limits(const struct dr_sqldb *db)
     return is_postgres(db) ? &postgres : dr_sqldb_info(db)->is_mysql ? &mysql : &mariadb;
 }
 
-enum dr_code dr_sql_promise_begin(struct dr_sqldb *db, struct dr_err *err)
+enum dr_code dr_sql_undo_check_begin(struct dr_sqldb *db, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(db, err));
     return dr_sqldb_exec(db, find_limits(db)->enter, NULL, 0, NULL, err);
 }
 
-enum dr_code dr_sql_promise_check_deferred(struct dr_sqldb *db, struct dr_err *err)
+enum dr_code dr_sql_undo_check_deferred(struct dr_sqldb *db, struct dr_err *err)
 {
     return is_postgres(db) ? dr_sqldb_exec(db, "SET CONSTRAINTS ALL IMMEDIATE", NULL, 0, NULL, err)
                            : DR_OK;
 }
 
-void dr_sql_promise_end(struct dr_sqldb *db)
+void dr_sql_undo_check_end(struct dr_sqldb *db)
 {
     const char *reset = find_limits(db)->leave;
     dr_sqldb_rollback(db);

@@ -7,7 +7,7 @@
 
 #include "sql/db/sqldb.h"
 
-struct dr_sql_promise_table {
+struct dr_sql_undo_check_table {
     struct dr_sqldb *db;
     struct dr_arena *arena; /* owns the texts that are returned */
     const char *schema, *table;
@@ -28,22 +28,24 @@ struct dr_sql_condition {
 /* The rows that the server would take back: small enough for max_allowed_packet, and accepted by
  * the constraints that existing rows need not meet. A purge that archives must leave the others.
  * `reason` completes "rows stay because ...", and `remedy` says how to make them fit. */
-DR_MUST enum dr_code dr_sql_promise_restorable(const struct dr_sql_promise_table *t,
-                                               struct dr_sql_condition *out, struct dr_err *err);
-/* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */
-DR_MUST enum dr_code dr_sql_promise_large_objects(const struct dr_sql_promise_table *t,
+DR_MUST enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
                                                   struct dr_sql_condition *out, struct dr_err *err);
+/* The rows that point to a large object of PostgreSQL. `reason` is a whole warning. */
+DR_MUST enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,
+                                                     struct dr_sql_condition *out,
+                                                     struct dr_err *err);
 
 /* DR_REFUSED, with what to grant, if this login could delete the rows but not put them back.
  * `is_recreated`: the undo creates the table. Sets *obstacle_out to why deleting and restoring must
  * not be rehearsed on this table, or to NULL. Not inside a transaction. */
-DR_MUST enum dr_code dr_sql_promise_check(const struct dr_sql_promise_table *t, bool is_recreated,
-                                          const char **obstacle_out, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_undo_check_privileges(const struct dr_sql_undo_check_table *t,
+                                                  bool is_recreated, const char **obstacle_out,
+                                                  struct dr_err *err);
 
 /* A transaction for a rehearsal or a look, in which a statement soon gives up with DR_BUSY rather
- * than wait for a lock or run long. End it with dr_sql_promise_end, also after a failure. */
-DR_MUST enum dr_code dr_sql_promise_begin(struct dr_sqldb *db, struct dr_err *err);
+ * than wait for a lock or run long. End it with dr_sql_undo_check_end, also after a failure. */
+DR_MUST enum dr_code dr_sql_undo_check_begin(struct dr_sqldb *db, struct dr_err *err);
 /* Checks deferred constraints, as a commit would. */
-DR_MUST enum dr_code dr_sql_promise_check_deferred(struct dr_sqldb *db, struct dr_err *err);
+DR_MUST enum dr_code dr_sql_undo_check_deferred(struct dr_sqldb *db, struct dr_err *err);
 /* Rolls back, and resets the session. */
-void dr_sql_promise_end(struct dr_sqldb *db);
+void dr_sql_undo_check_end(struct dr_sqldb *db);

@@ -10,9 +10,10 @@
 
 enum { FAMILIES_MAX = 3, ROWS_MAX = 200, BYTES_MAX = 4 * 1024 * 1024 };
 
-static struct dr_sql_promise_table promise_table(struct family_db *db, const struct family_table *t)
+static struct dr_sql_undo_check_table undo_check_table(struct family_db *db,
+                                                       const struct family_table *t)
 {
-    return (struct dr_sql_promise_table){db->server, db->x.arena, t->schema, t->name, NULL};
+    return (struct dr_sql_undo_check_table){db->server, db->x.arena, t->schema, t->name, NULL};
 }
 
 static bool is_changed(const struct family_table *t)
@@ -27,13 +28,13 @@ static bool is_changed(const struct family_table *t)
 /* Returns why the table must not be rehearsed on, or NULL. */
 static const char *check_table(struct family_db *db, const struct family_table *t, bool is_dropped)
 {
-    const struct dr_sql_promise_table table = promise_table(db, t);
+    const struct dr_sql_undo_check_table table = undo_check_table(db, t);
     const char *obstacle = NULL;
     if (t->rows == 0 && !t->is_purged && !is_changed(t)) {
         return NULL;
     }
     if ((t->rows > 0 || is_dropped) && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
-        db->x.rc = dr_sql_promise_check(&table, is_dropped, &obstacle, &db->err);
+        db->x.rc = dr_sql_undo_check_privileges(&table, is_dropped, &obstacle, &db->err);
     }
     if (obstacle == NULL &&
         dr_sql_table_fires(t->described, DR_SQL_ON_INSERT | DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE)) {
@@ -46,10 +47,10 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
                              json_t **warnings)
 {
     struct family_db *db = m->db;
-    const struct dr_sql_promise_table table = promise_table(db, t);
+    const struct dr_sql_undo_check_table table = undo_check_table(db, t);
     struct dr_sql_condition points = {0};
     if (t->rows > 0 && db->x.is_pg && family_is_connected(db)) {
-        db->x.rc = dr_sql_promise_large_objects(&table, &points, &db->err);
+        db->x.rc = dr_sql_undo_check_large_objects(&table, &points, &db->err);
     }
     if (points.sql != NULL && family_census_has(m, t, points.sql)) {
         dr_json_push(warnings, json_string(points.reason));
@@ -86,10 +87,10 @@ static json_t *tell_misfits(const char *table, const char *reason)
 static void warn_of_misfits(struct family_model *m, const struct family_table *t, json_t **warnings)
 {
     struct family_db *db = m->db;
-    const struct dr_sql_promise_table table = promise_table(db, t);
+    const struct dr_sql_undo_check_table table = undo_check_table(db, t);
     struct dr_sql_condition fits = {0};
     if (t->rows > 0 && db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
-        db->x.rc = dr_sql_promise_restorable(&table, &fits, &db->err);
+        db->x.rc = dr_sql_undo_check_restorable(&table, &fits, &db->err);
     }
     if (fits.sql != NULL && family_census_has(m, t, dr_sql_format(&db->x, "NOT %s", fits.sql))) {
         dr_json_push(warnings, tell_misfits(t->shown, fits.reason));
@@ -164,7 +165,7 @@ static const char *rehearse(struct family_run *r, struct family_table *t, json_t
     if (db->x.dialect == DR_SQL_SQLITE) {
         family_begin(db);
     } else if (family_is_connected(db)) {
-        db->x.rc = dr_sql_promise_begin(db->server, &db->err);
+        db->x.rc = dr_sql_undo_check_begin(db->server, &db->err);
     }
     erase_some(r, t);
     bool is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
@@ -176,7 +177,7 @@ static const char *rehearse(struct family_run *r, struct family_table *t, json_t
     if (db->x.dialect == DR_SQL_SQLITE) {
         family_rollback(db);
     } else {
-        dr_sql_promise_end(db->server);
+        dr_sql_undo_check_end(db->server);
     }
     if (is_erased && (family_ok(db) || db->x.rc == DR_REFUSED)) {
         return obstacle;
@@ -200,7 +201,7 @@ static struct family_table *first_chosen(const struct family_model *m)
     return NULL;
 }
 
-json_t *family_promise(struct family_run *r)
+json_t *family_undo_check(struct family_run *r)
 {
     struct family_model *m = r->model;
     struct family_table *root = first_chosen(m);
