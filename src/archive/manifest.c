@@ -87,12 +87,22 @@ enum dr_code dr_manifest_save(const struct dr_archive_location *place, const str
                                       text, bytes + 1, err);
 }
 
+static enum dr_code get_and_parse(const struct dr_repository *r, const char *name, json_t **out,
+                                  uint64_t bytes, char *text, struct dr_err *err)
+{
+    size_t got = 0;
+    DR_TRY(r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err));
+    if (got != bytes) {
+        return dr_fail(err, DR_BUSY, "%s: was replaced while it was read; try again", name);
+    }
+    return dr_json_parse_upto(name, text, got, MANIFEST_BYTES_MAX, out, err);
+}
+
 /* DR_CORRUPT comes without a message. */
 static enum dr_code fetch(const struct dr_repository *r, const char *name, json_t **out,
                           struct dr_err *err)
 {
     uint64_t bytes = 0;
-    size_t got = 0;
     DR_TRY(r->ops->stat(r, name, &bytes, err));
     if (bytes > MANIFEST_BYTES_MAX) {
         return DR_CORRUPT;
@@ -101,13 +111,7 @@ static enum dr_code fetch(const struct dr_repository *r, const char *name, json_
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err);
-    if (rc == DR_OK && got != bytes) {
-        rc = dr_fail(err, DR_BUSY, "%s: was replaced while it was read; try again", name);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto(name, text, got, MANIFEST_BYTES_MAX, out, err);
-    }
+    enum dr_code rc = get_and_parse(r, name, out, bytes, text, err);
     return rc == DR_INPUT ? DR_CORRUPT : rc;
 }
 
@@ -172,6 +176,20 @@ static void take_objects(const struct dr_archive_location *place, struct dr_mani
     (void)json_object_del(m->facts, "objects");
 }
 
+static enum dr_code read_manifest(const struct dr_archive_location *place,
+                                  const struct dr_repository *r, const char *name, const char *path,
+                                  struct dr_manifest *out, struct dr_err *err)
+{
+    DR_TRY(fetch(r, name, &out->facts, err));
+    DR_TRY(check_checksum(out->facts, err));
+    if (get_count(out->facts, "format") != DR_ARCHIVE_VERSION) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
+    }
+    DR_TRY(check_mac(place, out->facts, err));
+    take_objects(place, out);
+    return DR_OK;
+}
+
 enum dr_code dr_manifest_load(const struct dr_archive_location *place, struct dr_manifest *out,
                               struct dr_err *err)
 {
@@ -180,19 +198,7 @@ enum dr_code dr_manifest_load(const struct dr_archive_location *place, struct dr
     const struct dr_repository *r = &place->repository;
     *out = (struct dr_manifest){0};
     (void)r->ops->locate(r, archive_manifest_name(place->op_id, name), path, sizeof path);
-    enum dr_code rc = fetch(r, name, &out->facts, err);
-    if (rc == DR_OK) {
-        rc = check_checksum(out->facts, err);
-    }
-    if (rc == DR_OK && get_count(out->facts, "format") != DR_ARCHIVE_VERSION) {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
-    }
-    if (rc == DR_OK) {
-        rc = check_mac(place, out->facts, err);
-    }
-    if (rc == DR_OK) {
-        take_objects(place, out);
-    }
+    enum dr_code rc = read_manifest(place, r, name, path, out, err);
     if (rc != DR_OK) {
         dr_manifest_fini(out);
         return rc == DR_CORRUPT ? dr_fail(err, rc, "%s: is damaged", path) : rc;

@@ -18,6 +18,12 @@ struct dr_archive_objects {       /* sorted by id; zeroed it is empty */
 };
 void dr_archive_objects_add(struct dr_archive_objects *list,
                             const struct dr_archive_object *object);
+
+static inline void dr_auto_objects(struct dr_archive_objects *p)
+{
+    dr_free(p->at);
+}
+
 const struct dr_archive_object *dr_archive_objects_find(const struct dr_archive_objects *list,
                                                         int64_t id); /* or NULL */
 void dr_archive_objects_sort(struct dr_archive_objects *list);

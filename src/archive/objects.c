@@ -113,30 +113,35 @@ static enum dr_code read_seal(struct archive_segment *s, struct dr_archive_objec
     return rc;
 }
 
+static enum dr_code find_seal(struct archive_segment *s, const struct dr_archive_location *place,
+                              const struct dr_archive_known *known,
+                              struct dr_archive_object *object, struct dr_err *err)
+{
+    struct dr_archive_object found = {0};
+    DR_TRY(archive_segment_stat(s, err));
+    DR_TRY(read_seal(s, &found, err));
+    if (!found.has_checksum && place->op_uid[0] != '\0') {
+        DR_TRY(archive_scan(s, NULL, ARCHIVE_BY_HEADER, err));
+        found = (struct dr_archive_object){.bytes = s->summary.bytes,
+                                           .frames = s->summary.frames,
+                                           .items = s->summary.items,
+                                           .checksum = s->summary.checksum,
+                                           .has_checksum = s->summary.damaged_bytes == 0};
+    }
+    if (found.has_checksum && found.bytes >= known->bytes && found.frames >= known->frames) {
+        found.id = object->id;
+        *object = found;
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_archive_describe(const struct dr_archive_location *place,
                                  struct dr_archive_object *object, struct dr_err *err)
 {
     struct archive_segment s;
-    struct dr_archive_object found = {0};
     const struct dr_archive_known known = {.frames = object->frames, .bytes = object->bytes};
     archive_segment_init(&s, place, &known);
-    enum dr_code rc = archive_segment_stat(&s, err);
-    if (rc == DR_OK) {
-        rc = read_seal(&s, &found, err);
-    }
-    if (rc == DR_OK && !found.has_checksum && place->op_uid[0] != '\0') {
-        rc = archive_scan(&s, NULL, ARCHIVE_BY_HEADER, err);
-        found = (struct dr_archive_object){.bytes = s.summary.bytes,
-                                           .frames = s.summary.frames,
-                                           .items = s.summary.items,
-                                           .checksum = s.summary.checksum,
-                                           .has_checksum = s.summary.damaged_bytes == 0};
-    }
-    if (rc == DR_OK && found.has_checksum && found.bytes >= known.bytes &&
-        found.frames >= known.frames) {
-        found.id = object->id;
-        *object = found;
-    }
+    enum dr_code rc = find_seal(&s, place, &known, object, err);
     archive_segment_fini(&s);
     if (rc == DR_CONFLICT) {
         dr_err_clear(err);

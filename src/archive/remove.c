@@ -6,17 +6,21 @@
 
 #include "archive/manifest.h"
 
+static enum dr_code identify_owner(struct archive_segment *s, struct dr_err *err)
+{
+    DR_TRY(archive_segment_stat(s, err));
+    DR_TRY(archive_identify(s, NULL, err));
+    if (s->header_bytes == 0) { /* then the records say whose it is */
+        DR_TRY(archive_scan(s, NULL, ARCHIVE_BY_HEADER, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_archive_check_owner(const struct dr_archive_location *place, struct dr_err *err)
 {
     struct archive_segment s;
     archive_segment_init(&s, place, &(struct dr_archive_known){0});
-    enum dr_code rc = archive_segment_stat(&s, err);
-    if (rc == DR_OK) {
-        rc = archive_identify(&s, NULL, err);
-    }
-    if (rc == DR_OK && s.header_bytes == 0) { /* then the records say whose it is */
-        rc = archive_scan(&s, NULL, ARCHIVE_BY_HEADER, err);
-    }
+    enum dr_code rc = identify_owner(&s, err);
     archive_segment_fini(&s);
     return rc;
 }
@@ -69,6 +73,17 @@ static enum dr_code check_manifest(struct removal *r, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code remove_contents(char *folder, const struct dr_repository *repository,
+                                    struct removal *r, struct dr_err *err)
+{
+    DR_TRY(check_manifest(r, err));
+    DR_TRY(repository->ops->list(repository, folder, remove_entry, r, err));
+    if (r->is_own_folder) {
+        DR_TRY(repository->ops->remove(repository, r->manifest, err));
+    }
+    return DR_OK;
+}
+
 /* The manifest goes last, so that a folder that is half removed still says whose it is. */
 enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t *bytes_out,
                                struct dr_err *err)
@@ -78,13 +93,7 @@ enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t
     struct removal r = {.place = *place};
     (void)archive_folder_name(place->op_id, folder);
     (void)archive_manifest_name(place->op_id, r.manifest);
-    enum dr_code rc = check_manifest(&r, err);
-    if (rc == DR_OK) {
-        rc = repository->ops->list(repository, folder, remove_entry, &r, err);
-    }
-    if (rc == DR_OK && r.is_own_folder) {
-        rc = repository->ops->remove(repository, r.manifest, err);
-    }
+    enum dr_code rc = remove_contents(folder, repository, &r, err);
     if (bytes_out != NULL) {
         *bytes_out = r.bytes;
     }

@@ -145,19 +145,25 @@ static void take_record(struct walk *w, uint64_t at, const struct archive_record
     }
 }
 
+static enum dr_code unpack_at(struct archive_segment *s, uint64_t at, struct archive_record *record,
+                              struct dr_err *err)
+{
+    const uint8_t *view = NULL;
+    const uint64_t bytes = archive_record_bytes(record);
+    if (bytes > s->size - at) {
+        return DR_CORRUPT;
+    }
+    DR_TRY(archive_view(s, at, (size_t)bytes, &view, err));
+    const struct archive_part payload = {archive_record_payload(record, view),
+                                         (size_t)record->payload_bytes};
+    return archive_unpack(s, record, payload, err);
+}
+
 /* In format 1 the damage may be in the count. The payload then knows better. */
 static enum dr_code recount(struct archive_segment *s, uint64_t at, struct archive_record *record,
                             struct dr_err *err)
 {
-    const uint8_t *view = NULL;
-    const uint64_t bytes = archive_record_bytes(record);
-    enum dr_code rc =
-        bytes > s->size - at ? DR_CORRUPT : archive_view(s, at, (size_t)bytes, &view, err);
-    if (rc == DR_OK) {
-        const struct archive_part payload = {archive_record_payload(record, view),
-                                             (size_t)record->payload_bytes};
-        rc = archive_unpack(s, record, payload, err);
-    }
+    enum dr_code rc = unpack_at(s, at, record, err);
     uint64_t count = rc == DR_OK ? archive_items_decode(s->raw.data, record->raw_bytes, NULL) : 0;
     record->count = count > 0 ? count : record->count;
     return rc == DR_CORRUPT ? DR_OK : rc;
@@ -217,20 +223,17 @@ static enum dr_code advance(struct walk *w, uint64_t *at, struct dr_err *err)
 {
     struct archive_record record;
     bool is_whole = false;
-    enum dr_code rc = archive_peek(w->s, *at, &record, err);
-    if (rc == DR_OK && is_own(w, &record)) {
-        rc = check_body(w, *at, &record, &is_whole, err);
-        if (rc == DR_OK) {
-            if (is_whole) {
-                take_record(w, *at, &record);
-            } else {
-                rc = take_broken(w, *at, &record, err);
-            }
+    DR_TRY(archive_peek(w->s, *at, &record, err));
+    if (is_own(w, &record)) {
+        DR_TRY(check_body(w, *at, &record, &is_whole, err));
+        if (!is_whole) {
+            DR_TRY(take_broken(w, *at, &record, err));
         }
     }
-    if (rc != DR_OK || is_whole) {
+    if (is_whole) {
+        take_record(w, *at, &record);
         *at = w->end;
-        return rc;
+        return DR_OK;
     }
     return archive_search(w->s, *at + 1, at, err);
 }

@@ -108,15 +108,13 @@ enum dr_code dr_dir_make(const char *path, struct dr_err *err)
         return dr_fail_errno(err, ENOENT, "make folder", "(empty path)");
     }
     DR_AUTO(free) char *part = dr_strdup(path);
-    enum dr_code rc = DR_OK;
-    for (char *at = part + 1; rc == DR_OK && *at != '\0'; at++) {
+    for (char *at = part + 1; *at != '\0'; at++) {
         if (*at == '/' && at[-1] != '/') {
             *at = '\0';
-            rc = make_one_dir(part, err);
+            DR_TRY(make_one_dir(part, err));
             *at = '/';
         }
     }
-    DR_TRY(rc);
     return make_one_dir(part, err);
 }
 
@@ -219,7 +217,7 @@ enum dr_code dr_file_sync(int fd, const char *path, struct dr_err *err)
 enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char **data_out,
                                 size_t *bytes_out, struct dr_err *err)
 {
-    char *data = NULL;
+    DR_AUTO(free) char *data = NULL;
     size_t room = 0;
     size_t used = 0;
     for (;;) {
@@ -227,7 +225,6 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
             room = room == 0 ? LOAD_BYTES_FIRST : room * 2;
             char *grown = dr_try_realloc(data, room);
             if (grown == NULL) {
-                dr_free(data);
                 return dr_fail_nomem(err);
             }
             data = grown;
@@ -239,12 +236,10 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
             if (failure == EINTR) {
                 continue;
             }
-            dr_free(data);
             return dr_fail_errno(err, failure, "read", path);
         }
         used += (size_t)got;
         if (used > bytes_max) {
-            dr_free(data);
             return dr_fail(err, DR_REFUSED, "%s: larger than the %zu bytes allowed here", path,
                            bytes_max);
         }
@@ -254,6 +249,7 @@ enum dr_code dr_file_read_whole(int fd, const char *path, size_t bytes_max, char
     }
     data[used] = '\0';
     *data_out = data;
+    data = NULL;
     *bytes_out = used;
     return DR_OK;
 }

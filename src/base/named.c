@@ -260,7 +260,7 @@ static enum dr_code find_url(const char *name, const json_t **store_out, struct 
     return DR_OK;
 }
 
-static void wipe(struct dr_str *s)
+static void dr_auto_wiped(struct dr_str *s)
 {
     if (s->data != NULL) {
         explicit_bzero(s->data, s->len);
@@ -320,19 +320,16 @@ static enum dr_code make_record(const char *name, const char *older, char **out,
 {
     char hidden[URL_BYTES];
     const json_t *store = NULL;
-    struct dr_str url = {0};
-    enum dr_code rc = find_url(name, &store, &url, err);
-    if (rc == DR_OK) {
-        const char *text = dr_str_text(&url);
-        struct dr_str record = {0};
-        dr_str_add(&record, is_file(text) ? text : dr_secret_hide_url(text, hidden, sizeof hidden));
-        begin_option(&record);
-        dr_str_addf(&record, "%s%s", mark, name);
-        add_job_options(older, &record);
-        *out = dr_str_take(&record);
-    }
-    wipe(&url);
-    return rc;
+    DR_AUTO(wiped) struct dr_str url = {0};
+    DR_TRY(find_url(name, &store, &url, err));
+    const char *text = dr_str_text(&url);
+    struct dr_str record = {0};
+    dr_str_add(&record, is_file(text) ? text : dr_secret_hide_url(text, hidden, sizeof hidden));
+    begin_option(&record);
+    dr_str_addf(&record, "%s%s", mark, name);
+    add_job_options(older, &record);
+    *out = dr_str_take(&record);
+    return DR_OK;
 }
 
 /* The file is read each time, so a rotated password needs no restart. */
@@ -379,19 +376,13 @@ static enum dr_code add_login(const char *name, const json_t *store, const char 
 static enum dr_code make_url(const char *name, const char *record, char **out, struct dr_err *err)
 {
     const json_t *store = NULL;
-    struct dr_str plain = {0};
-    struct dr_str url = {0};
-    enum dr_code rc = find_url(name, &store, &plain, err);
-    if (rc == DR_OK) {
-        rc = add_login(name, store, dr_str_text(&plain), &url, err);
-    }
-    if (rc == DR_OK) {
-        add_job_options(record, &url);
-        *out = dr_strdup(dr_str_text(&url));
-    }
-    wipe(&plain);
-    wipe(&url);
-    return rc;
+    DR_AUTO(wiped) struct dr_str plain = {0};
+    DR_AUTO(wiped) struct dr_str url = {0};
+    DR_TRY(find_url(name, &store, &plain, err));
+    DR_TRY(add_login(name, store, dr_str_text(&plain), &url, err));
+    add_job_options(record, &url);
+    *out = dr_strdup(dr_str_text(&url));
+    return DR_OK;
 }
 
 static bool lacks_password(const char *url)

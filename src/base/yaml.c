@@ -62,18 +62,15 @@ enum dr_code dr_yaml_parse(const char *name, const char *text, struct dr_yaml **
 enum dr_code dr_yaml_load(const char *path, size_t bytes_max, struct dr_yaml **out,
                           struct dr_err *err)
 {
-    char *text = NULL;
+    DR_AUTO(free) char *text = NULL;
     *out = NULL;
     enum dr_code rc = dr_text_load(path, bytes_max, &text, err);
     if (rc == DR_REFUSED) {
         return dr_fail(err, DR_INPUT, "%s: file of more than %zu bytes", dr_text_source(path),
                        bytes_max);
     }
-    if (rc == DR_OK) {
-        rc = dr_yaml_parse(dr_text_source(path), text, out, err);
-    }
-    dr_free(text);
-    return rc;
+    DR_TRY(rc);
+    return dr_yaml_parse(dr_text_source(path), text, out, err);
 }
 
 void dr_yaml_destroy(struct dr_yaml *d)

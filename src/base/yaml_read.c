@@ -339,8 +339,7 @@ static enum dr_code read_stream(struct reader *r, struct node *root, size_t *lin
             return refuse(r, "a second document begins here; a file holds only one");
         }
         *line_out = r->event.start_mark.line + 1;
-        rc = read_node(r, 0, root);
-        DR_TRY(rc);
+        DR_TRY(read_node(r, 0, root));
     }
     if (root->value == NULL) {
         *root = (struct node){.value = json_null(), .inside = json_null()};

@@ -114,20 +114,18 @@ static enum dr_code convert_field(const json_t *j, json_t **out, struct dr_err *
 enum dr_code dr_mongosh_to_neutral(const json_t *query, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *filter = json_object();
-    enum dr_code rc = DR_OK;
+    *out = NULL;
     const char *field;
     json_t *condition;
     json_object_foreach((json_t *)query, field, condition)
     {
         DR_AUTO(json) json_t *value = NULL;
-        if (rc == DR_OK) {
-            rc = field[0] == '$' ? fail_unsupported(field, err)
-                                 : convert_field(condition, &value, err);
+        if (field[0] == '$') {
+            return fail_unsupported(field, err);
         }
-        if (rc == DR_OK) {
-            rc = dr_json_set(filter, field, json_incref(value), err);
-        }
+        DR_TRY(convert_field(condition, &value, err));
+        DR_TRY(dr_json_set(filter, field, json_incref(value), err));
     }
-    *out = rc == DR_OK ? json_incref(filter) : NULL;
-    return rc;
+    *out = json_incref(filter);
+    return DR_OK;
 }

@@ -456,6 +456,14 @@ static enum dr_code bring_up(struct dr_node *n, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code start_loop(struct dr_node *n, struct dr_err *err)
+{
+    DR_TRY(dr_rejoin_prepare(n, err));
+    DR_TRY(bring_up(n, err));
+    dr_loop_publish(n);
+    return DR_OK;
+}
+
 void *dr_loop_main(void *arg)
 {
     struct dr_node *n = arg;
@@ -463,13 +471,7 @@ void *dr_loop_main(void *arg)
     sigset_t all; /* the main thread handles signals; a broken pipe is an error code here */
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_BLOCK, &all, NULL);
-    enum dr_code rc = dr_rejoin_prepare(n, &err);
-    if (rc == DR_OK) {
-        rc = bring_up(n, &err);
-    }
-    if (rc == DR_OK) {
-        dr_loop_publish(n);
-    }
+    enum dr_code rc = start_loop(n, &err);
     report_start(n, &err);
     if (rc != DR_OK) {
         return NULL;

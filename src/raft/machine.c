@@ -110,27 +110,33 @@ static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     return 0;
 }
 
+static enum dr_code encode_snapshot(struct raft_buffer **bufs, struct dr_node *n,
+                                    struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    size_t bytes = 0;
+    DR_TRY(n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, err));
+    if (bytes > DR_SNAPSHOT_BYTES_MAX) {
+        return dr_fail(err, DR_REFUSED, "a snapshot of %zu bytes is larger than the %d allowed",
+                       bytes, DR_SNAPSHOT_BYTES_MAX);
+    }
+    (*bufs)->len = dr_wire_snapshot_bytes(bytes);
+    (*bufs)->base = raft_malloc((*bufs)->len);
+    if ((*bufs)->base == NULL) {
+        return dr_fail_nomem(err);
+    }
+    dr_wire_put_snapshot((*bufs)->base, n->held_index, text, bytes);
+    return DR_OK;
+}
+
 /* With 0.15 on a worker thread, so it touches only the held state. After a failure, libraft tries
  * again later. */
 static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct dr_node *n = fsm->data;
     struct dr_err err = {0};
-    DR_AUTO(free) char *text = NULL;
-    size_t bytes = 0;
-    enum dr_code rc = n->fsm.snapshot_encode(n->fsm.arg, n->held, &text, &bytes, &err);
-    if (rc == DR_OK && bytes > DR_SNAPSHOT_BYTES_MAX) {
-        rc = dr_fail(&err, DR_REFUSED, "a snapshot of %zu bytes is larger than the %d allowed",
-                     bytes, DR_SNAPSHOT_BYTES_MAX);
-    }
-    if (rc == DR_OK) {
-        (*bufs)->len = dr_wire_snapshot_bytes(bytes);
-        (*bufs)->base = raft_malloc((*bufs)->len);
-        rc = (*bufs)->base == NULL ? dr_fail_nomem(&err) : DR_OK;
-    }
-    if (rc == DR_OK) {
-        dr_wire_put_snapshot((*bufs)->base, n->held_index, text, bytes);
-    } else {
+    enum dr_code rc = encode_snapshot(bufs, n, &err);
+    if (rc != DR_OK) {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
     }
     if (rc != DR_OK && !LIBRAFT_ENDS_FAILED_WORK) {

@@ -77,24 +77,24 @@ static enum dr_code write_peer(const char *path, uint64_t id, const char *addres
 static enum dr_code compare_peer(const char *path, uint64_t id, const char *address,
                                  bool *is_moved_out, struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     struct dr_jr r;
     uint64_t version = 0;
     uint64_t old_id = 0;
     const char *old_address = "";
+    *is_moved_out = false;
     DR_TRY(dr_json_load(path, &j, err));
     dr_jr_init(&r, j, path, err);
     (void)dr_jr_u64(&r, "v", true, 1, PEER_FORMAT, &version);
     (void)dr_jr_u64(&r, "id", true, 1, ID_MAX, &old_id);
     (void)dr_jr_string(&r, "raft", true, &old_address);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK && old_id != id) {
-        rc = dr_fail(err, DR_CONFLICT, "%s: this folder belongs to raft peer %llu, not %llu", path,
-                     (unsigned long long)old_id, (unsigned long long)id);
+    DR_TRY(dr_jr_finish(&r));
+    if (old_id != id) {
+        return dr_fail(err, DR_CONFLICT, "%s: this folder belongs to raft peer %llu, not %llu",
+                       path, (unsigned long long)old_id, (unsigned long long)id);
     }
-    *is_moved_out = rc == DR_OK && strcmp(old_address, address) != 0;
-    json_decref(j);
-    return rc;
+    *is_moved_out = strcmp(old_address, address) != 0;
+    return DR_OK;
 }
 
 enum dr_code dr_node_note_address(struct dr_node *n, struct dr_err *err)
@@ -216,13 +216,13 @@ enum dr_code dr_node_create(const struct dr_node_config *config, struct dr_node 
 {
     *out = NULL;
     enum dr_code rc = check_config(config, err);
-    struct dr_node *n = rc == DR_OK ? alloc_node(config) : NULL;
-    if (n == NULL) {
+    if (rc != DR_OK) {
         if (config->fsm->destroy != NULL) {
             config->fsm->destroy(config->fsm->arg);
         }
-        return rc == DR_OK ? dr_fail_nomem(err) : rc;
+        return rc;
     }
+    struct dr_node *n = alloc_node(config);
     n->fsm = *config->fsm;
     rc = take_folder(n, err);
     if (rc != DR_OK) {

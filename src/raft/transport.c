@@ -229,20 +229,16 @@ static enum dr_code take_answer(struct link *l, struct dr_err *err)
 {
     struct transport *t = l->t;
     if (l->wanted == HELLO_HEAD_BYTES) { /* reject other protocols before they send more */
-        enum dr_code rc = dr_hello_check_head(l->answer, err);
+        DR_TRY(dr_hello_check_head(l->answer, err));
         l->wanted = HELLO_ANSWER_BYTES;
-        return rc;
+        return DR_OK;
     }
-    enum dr_code rc = dr_hello_check_answer(&t->secret, l->challenge, l->answer, t->id, t->address,
-                                            &l->ends, err);
-    if (rc == DR_OK) {
-        rc = dr_hello_put_welcome(&t->secret, l->challenge, l->answer, l->welcome, err);
-    }
-    if (rc == DR_OK) {
-        rc = write_message(l, l->welcome, sizeof l->welcome, err);
-    }
-    l->is_proved = rc == DR_OK;
-    return rc;
+    DR_TRY(dr_hello_check_answer(&t->secret, l->challenge, l->answer, t->id, t->address, &l->ends,
+                                 err));
+    DR_TRY(dr_hello_put_welcome(&t->secret, l->challenge, l->answer, l->welcome, err));
+    DR_TRY(write_message(l, l->welcome, sizeof l->welcome, err));
+    l->is_proved = true;
+    return DR_OK;
 }
 
 static enum dr_code take_challenge(struct link *l, struct dr_err *err)

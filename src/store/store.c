@@ -134,13 +134,11 @@ enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
     if (rc == DR_OK) {
         rc = s->ops->scan(s->impl, range, budget, from, batch, err);
     }
-    if (rc == DR_OK) {
-        dr_mask_note_schema(range, batch);
-    }
     if (rc != DR_OK) {
         dr_batch_reset(batch); /* discard a partial batch */
         return rc;
     }
+    dr_mask_note_schema(range, batch);
     assert(batch->count <= budget->items_max);
     assert(batch->count > 0 || batch->is_end || batch->looked > 0);
     return DR_OK;

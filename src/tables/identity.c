@@ -115,10 +115,8 @@ enum dr_code dr_identity_is_holder(const json_t *record, struct dr_store *node,
     for (size_t i = 0; rc == DR_OK && !*out && i < json_array_size(holders); i++) {
         struct dr_store *holder = NULL;
         const char *name = json_string_value(json_array_get(holders, i));
-        rc = dr_shard_open(dr_record_node_url(record, name), &holder, NULL, err);
-        if (rc == DR_OK) {
-            rc = dr_shard_is_same_copy(node, holder, id, out, err);
-        }
+        DR_TRY(dr_shard_open(dr_record_node_url(record, name), &holder, NULL, err));
+        rc = dr_shard_is_same_copy(node, holder, id, out, err);
         dr_store_close(holder);
     }
     return rc;

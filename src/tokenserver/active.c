@@ -39,12 +39,10 @@ static enum dr_code compare_key(const struct account *a, const struct dr_value *
     DR_AUTO(free) char *key_id = NULL;
     struct dr_token_user u = {
         .generation = r->generation, .has_keys_changed_at = true, .client_state = state};
-    enum dr_code rc = dr_purge_read_int(&v[3], "keys_changed_at", &u.keys_changed_at, err);
-    if (rc == DR_OK) {
-        rc = dr_token_key_id(&u, &key_id, err);
-    }
-    r->has_same_key = rc == DR_OK && strcmp(key_id, a->key_id) == 0;
-    return rc;
+    DR_TRY(dr_purge_read_int(&v[3], "keys_changed_at", &u.keys_changed_at, err));
+    DR_TRY(dr_token_key_id(&u, &key_id, err));
+    r->has_same_key = strcmp(key_id, a->key_id) == 0;
+    return DR_OK;
 }
 
 static enum dr_code take_record(void *arg, const struct dr_value *v, uint32_t count,

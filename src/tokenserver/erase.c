@@ -97,20 +97,22 @@ static enum dr_code free_slots(struct dr_tokenserver *t, struct erasure *e, stru
     return rc;
 }
 
+static enum dr_code erase_in_transaction(struct dr_tokenserver *t, struct erasure *e,
+                                         bool frees_slots, struct dr_err *err)
+{
+    DR_TRY(dr_sqldb_begin(t->db, err));
+    DR_TRY(delete_unchanged(t, e, err));
+    dr_fault_mark("tokenserver.deleted");
+    if (frees_slots) {
+        DR_TRY(free_slots(t, e, err));
+    }
+    return dr_sqldb_commit(t->db, err);
+}
+
 static enum dr_code erase_once(struct dr_tokenserver *t, struct erasure *e, bool frees_slots,
                                struct dr_err *err)
 {
-    enum dr_code rc = dr_sqldb_begin(t->db, err);
-    if (rc == DR_OK) {
-        rc = delete_unchanged(t, e, err);
-    }
-    dr_fault_mark("tokenserver.deleted");
-    if (rc == DR_OK && frees_slots) {
-        rc = free_slots(t, e, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_commit(t->db, err);
-    }
+    enum dr_code rc = erase_in_transaction(t, e, frees_slots, err);
     dr_sqldb_rollback(t->db);
     return rc;
 }

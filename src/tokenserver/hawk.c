@@ -121,43 +121,24 @@ enum dr_code dr_hawk_header(const struct dr_token *t, const char *method, const 
 {
     assert(t->token != NULL && t->derived_secret != NULL);
     *out = NULL;
-    char *own_nonce = NULL, *text = NULL, *mac_text = NULL;
+    DR_AUTO(free) char *own_nonce = NULL;
+    DR_AUTO(free) char *text = NULL;
     uint8_t mac[DR_MAC_BYTES];
     uint8_t random[DR_NONCE_BYTES];
-    enum dr_code rc = DR_OK;
     if (nonce == NULL) {
-        rc = dr_token_random(random, sizeof random, err);
-        if (rc != DR_OK) {
-            goto out;
-        }
+        DR_TRY(dr_token_random(random, sizeof random, err));
         own_nonce = dr_token_base64(random, sizeof random, true, true);
         nonce = own_nonce;
     }
-    if (nonce == NULL) {
-        rc = dr_fail_nomem(err);
-        goto out;
-    }
     if (!is_safe_nonce(nonce)) {
-        rc = dr_fail(err, DR_INPUT, "the nonce has characters that a header cannot carry");
-        goto out;
+        return dr_fail(err, DR_INPUT, "the nonce has characters that a header cannot carry");
     }
     ts = ts == 0 ? dr_wall_now() / 1000 : ts;
-    rc = dr_hawk_normalize(method, url, ts, nonce, &text, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = dr_token_mac(t->derived_secret, strlen(t->derived_secret), text, strlen(text), mac, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    mac_text = dr_token_base64(mac, sizeof mac, false, true);
-    *out = mac_text == NULL ? NULL
-                            : dr_asprintf("Hawk id=\"%s\", ts=\"%lld\", nonce=\"%s\", mac=\"%s\"",
-                                          t->token, (long long)ts, nonce, mac_text);
-    rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;
-out:
-    dr_free(mac_text);
-    dr_free(text);
-    dr_free(own_nonce);
-    return rc;
+    DR_TRY(dr_hawk_normalize(method, url, ts, nonce, &text, err));
+    DR_TRY(
+        dr_token_mac(t->derived_secret, strlen(t->derived_secret), text, strlen(text), mac, err));
+    DR_AUTO(free) char *mac_text = dr_token_base64(mac, sizeof mac, false, true);
+    *out = dr_asprintf("Hawk id=\"%s\", ts=\"%lld\", nonce=\"%s\", mac=\"%s\"", t->token,
+                       (long long)ts, nonce, mac_text);
+    return DR_OK;
 }

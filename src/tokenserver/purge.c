@@ -67,8 +67,7 @@ static enum dr_code check_options(const struct dr_tokenserver_options *o, struct
     return DR_OK;
 }
 
-static enum dr_code copy_options(struct dr_tokenserver *t, const struct dr_tokenserver_options *o,
-                                 struct dr_err *err)
+static void copy_options(struct dr_tokenserver *t, const struct dr_tokenserver_options *o)
 {
     t->o = *o;
     t->database_url = dr_strdup(o->database_url);
@@ -86,9 +85,6 @@ static enum dr_code copy_options(struct dr_tokenserver *t, const struct dr_token
     if (o->max_per_loop > DR_PURGE_BATCH_ROWS_MAX) {
         t->o.max_per_loop = DR_PURGE_BATCH_ROWS_MAX;
     }
-    bool has_failed =
-        (o->ca_file != NULL && t->ca_file == NULL) || (has_override && t->override_node == NULL);
-    return has_failed ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code open_http(struct dr_tokenserver *t, struct dr_err *err)
@@ -118,10 +114,8 @@ enum dr_code dr_tokenserver_create(const struct dr_tokenserver_options *o, struc
     struct dr_tokenserver *t = dr_calloc(1, sizeof *t);
     t->log = log;
     t->statsd = statsd;
-    enum dr_code rc = copy_options(t, o, err);
-    if (rc == DR_OK) {
-        rc = open_http(t, err);
-    }
+    copy_options(t, o);
+    enum dr_code rc = open_http(t, err);
     if (rc != DR_OK) {
         dr_tokenserver_destroy(t);
         return rc;

@@ -118,11 +118,9 @@ static enum dr_code sign_request(const struct dr_tokenserver *t, const struct dr
     int64_t lifetime_s = TOKEN_LIFETIME_S + (int64_t)t->o.request_timeout_s;
     struct dr_token token;
     *header_out = NULL;
-    enum dr_code rc = dr_token_make(t->secret, &u, NULL, NULL, lifetime_s, &token, err);
-    if (rc == DR_OK) {
-        rc = dr_hawk_header(&token, "DELETE", url, 0, NULL, header_out, err);
-        *is_node_out = rc == DR_INPUT;
-    }
+    DR_TRY(dr_token_make(t->secret, &u, NULL, NULL, lifetime_s, &token, err));
+    enum dr_code rc = dr_hawk_header(&token, "DELETE", url, 0, NULL, header_out, err);
+    *is_node_out = rc == DR_INPUT;
     dr_token_fini(&token);
     return rc;
 }

@@ -109,13 +109,11 @@ static enum dr_code take_counts(void *arg, const struct dr_value *value, uint32_
     struct dr_tokenserver_result *result = arg;
     int64_t all = 0, downed = 0;
     assert(count == 2);
-    enum dr_code rc = dr_purge_read_int(&value[0], "count", &all, err);
-    if (rc == DR_OK) {
-        rc = dr_purge_read_int(&value[1], "count", &downed, err);
-    }
+    DR_TRY(dr_purge_read_int(&value[0], "count", &all, err));
+    DR_TRY(dr_purge_read_int(&value[1], "count", &downed, err));
     result->backlog = (uint64_t)all;
     result->skipped_downed = (uint64_t)downed;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code find_service(struct dr_tokenserver *t, struct dr_err *err)
@@ -161,21 +159,17 @@ static enum dr_code check_spanner_node(struct dr_tokenserver *t, struct dr_err *
 enum dr_code dr_purge_survey(struct dr_tokenserver *t, struct dr_err *err)
 {
     struct statement s = {0};
-    dr_str_init(&s.sql);
-    enum dr_code rc = find_service(t, err);
-    if (rc == DR_OK && t->o.has_spanner_node) {
-        rc = check_spanner_node(t, err);
-    }
-    if (rc != DR_OK) {
-        goto out;
+    DR_TRY(find_service(t, err));
+    if (t->o.has_spanner_node) {
+        DR_TRY(check_spanner_node(t, err));
     }
     dr_str_addf(&s.sql, "SELECT COUNT(*), COUNT(CASE WHEN %s <> 0 THEN 1 END)", downed_text(t));
     add_eligible(t, &s);
-    rc = dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count, take_counts, &t->result, err);
+    enum dr_code rc =
+        dr_sqldb_query(t->db, s.sql.data, s.param, s.param_count, take_counts, &t->result, err);
     if (t->o.is_forced) {
         t->result.skipped_downed = 0;
     }
-out:
     dr_str_fini(&s.sql);
     return rc;
 }
@@ -225,6 +219,19 @@ static bool is_passed_over(const struct dr_tokenserver *t, int64_t uid)
            bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed, compare_uids) != NULL;
 }
 
+static enum dr_code read_numbers(const struct dr_value *v, struct dr_purge_row *row,
+                                 struct dr_err *err)
+{
+    DR_TRY(dr_purge_read_int(&v[0], "uid", &row->uid, err));
+    DR_TRY(dr_purge_read_int(&v[1], "replaced_at", &row->replaced_at, err));
+    DR_TRY(dr_purge_read_int(&v[2], "generation", &row->generation, err));
+    row->has_keys_changed_at = v[3].type != DR_V_NULL;
+    if (row->has_keys_changed_at) {
+        DR_TRY(dr_purge_read_int(&v[3], "keys_changed_at", &row->keys_changed_at, err));
+    }
+    return DR_OK;
+}
+
 /* uid, replaced_at, generation, keys_changed_at, email, client_state, nodeid, node, downed */
 static enum dr_code read_row(const struct dr_value *v, struct dr_purge_row **out,
                              struct dr_err *err)
@@ -232,17 +239,7 @@ static enum dr_code read_row(const struct dr_value *v, struct dr_purge_row **out
     struct dr_purge_row *row =
         dr_calloc(1, sizeof *row + text_bytes(&v[4]) + text_bytes(&v[5]) + 2);
     *out = NULL;
-    enum dr_code rc = dr_purge_read_int(&v[0], "uid", &row->uid, err);
-    if (rc == DR_OK) {
-        rc = dr_purge_read_int(&v[1], "replaced_at", &row->replaced_at, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_purge_read_int(&v[2], "generation", &row->generation, err);
-    }
-    row->has_keys_changed_at = v[3].type != DR_V_NULL;
-    if (rc == DR_OK && row->has_keys_changed_at) {
-        rc = dr_purge_read_int(&v[3], "keys_changed_at", &row->keys_changed_at, err);
-    }
+    enum dr_code rc = read_numbers(v, row, err);
     if (rc != DR_OK) {
         dr_free(row);
         return rc;
@@ -513,22 +510,22 @@ static enum dr_code read_batch(struct dr_tokenserver *t, const struct dr_purge_n
     return rc;
 }
 
+static enum dr_code fetch_batch(struct dr_tokenserver *t, struct dr_purge_node *node,
+                                struct dr_purge_scan *scan, struct dr_err *err)
+{
+    struct dr_purge_batch batch = {0};
+    DR_TRY(scan->page.next < scan->page.count ? DR_OK : list_page(t, node, scan, err));
+    DR_TRY(next_batch(t, scan, &batch, err));
+    /* first, so that the read sees the last holder's work. */
+    DR_TRY(dr_purge_claim(t, &batch, err));
+    return batch.count > 0 ? read_batch(t, node, &batch, err) : DR_OK;
+}
+
 enum dr_code dr_purge_fetch(struct dr_tokenserver *t, struct dr_purge_node *node,
                             struct dr_purge_scan *scan, struct dr_err *err)
 {
     assert(!scan->is_done);
-    struct dr_purge_batch batch = {0};
-    enum dr_code rc = scan->page.next < scan->page.count ? DR_OK : list_page(t, node, scan, err);
-    if (rc == DR_OK) {
-        rc = next_batch(t, scan, &batch, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_purge_claim(t, &batch,
-                            err); /* first, so that the read sees the last holder's work */
-    }
-    if (rc == DR_OK && batch.count > 0) {
-        rc = read_batch(t, node, &batch, err);
-    }
+    enum dr_code rc = fetch_batch(t, node, scan, err);
     if (rc != DR_OK) {
         dr_wrap(err, "read old user records");
     }

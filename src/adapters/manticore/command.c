@@ -124,13 +124,11 @@ static enum dr_code make_cluster(struct manticore_store *s, const struct dr_mant
                                  struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_cluster *there = NULL;
-    enum dr_code rc = manticore_cluster_read(s, c->cluster, a, &there, err);
-    if (rc == DR_OK && there != NULL) {
+    DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
+    if (there != NULL) {
         return compare_cluster(s, c, there, err);
     }
-    if (rc == DR_OK) {
-        rc = manticore_folder_make(s, c->cluster, a, err);
-    }
+    enum dr_code rc = manticore_folder_make(s, c->cluster, a, err);
     if (rc == DR_OK) {
         rc = manticore_send(s, c, a, err);
     }
@@ -369,19 +367,16 @@ static enum dr_code for_each(struct manticore_store *s, const char *text, bool i
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
     const char *rest = text;
     uint32_t count = 0;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !manticore_is_blank(rest) &&
-           (rc = read_next(&rest, a, &c, err)) == DR_OK) {
+    while (!manticore_is_blank(rest)) {
+        DR_TRY(read_next(&rest, a, &c, err));
         count++;
         if (!is_check) {
-            rc = run_one(s, &c, a, err);
+            DR_TRY(run_one(s, &c, a, err));
         } else if (is_now) {
-            rc = manticore_ask(s, "SHOW STATUS LIKE 'uptime'", NULL, NULL, err);
-            DR_TRY(rc);
+            DR_TRY(manticore_ask(s, "SHOW STATUS LIKE 'uptime'", NULL, NULL, err));
             DR_TRY(check_there(s, &c, a, err));
         }
     }
-    DR_TRY(rc);
     if (count == 0) {
         return dr_fail(err, DR_INPUT, "an empty command for Manticore node %s", s->shown);
     }

@@ -324,10 +324,8 @@ enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_man
 {
     struct compare work = {
         .store = {s, NULL}, .table = c->table, .arena = a, .differs = add_doubt, .arg = &work};
-    enum dr_code rc = manticore_open_other(s, c->node, &work.store[1], err);
-    if (rc == DR_OK) {
-        rc = find_differences(&work, err);
-    }
+    DR_TRY(manticore_open_other(s, c->node, &work.store[1], err));
+    enum dr_code rc = find_differences(&work, err);
     if (rc == DR_OK) {
         rc = settle_doubts(&work, err);
     }

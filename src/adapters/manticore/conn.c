@@ -148,19 +148,22 @@ static enum dr_code reconnect(struct manticore_store *s, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code connect_to_url(struct manticore_store *s, const char *url, struct dr_err *err)
+{
+    DR_TRY(parse_url(s, url, err));
+    bool is_v6 = strchr(s->host, ':') != NULL;
+    (void)snprintf(s->shown, sizeof s->shown, "%s%.200s%s:%u", is_v6 ? "[" : "", s->host,
+                   is_v6 ? "]" : "", s->port);
+    return reconnect(s, err);
+}
+
 enum dr_code manticore_open(const char *url, struct manticore_store **out, struct dr_err *err)
 {
     struct manticore_store *s = dr_calloc(1, sizeof *s);
     *out = NULL;
     s->connect_s = MANTICORE_CONNECT_S;
     s->read_s = MANTICORE_READ_S;
-    enum dr_code rc = parse_url(s, url, err);
-    if (rc == DR_OK) {
-        bool is_v6 = strchr(s->host, ':') != NULL;
-        (void)snprintf(s->shown, sizeof s->shown, "%s%.200s%s:%u", is_v6 ? "[" : "", s->host,
-                       is_v6 ? "]" : "", s->port);
-        rc = reconnect(s, err);
-    }
+    enum dr_code rc = connect_to_url(s, url, err);
     if (rc != DR_OK) {
         manticore_close(s);
         return rc;

@@ -136,9 +136,8 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     if (theirs == 0) {
         return DR_OK;
     }
-    enum dr_code rc = m->types == NULL ? prepare(m, err) : DR_OK;
+    DR_TRY(m->types == NULL ? prepare(m, err) : DR_OK);
     dr_str_clear(&m->row);
-    DR_TRY(rc);
     DR_TRY(manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err));
     if (!(m->row.len > 0)) {
         return dr_fail(err, DR_BUSY, "%s on %s is still being written to", m->command->table,
@@ -153,11 +152,8 @@ enum dr_code manticore_merge(struct manticore_store *s, const struct dr_manticor
                              struct dr_arena *a, struct dr_err *err)
 {
     struct merge m = {.ours = s, .command = c};
-    dr_str_init(&m.row);
-    enum dr_code rc = manticore_open_other(s, c->node, &m.theirs, err);
-    if (rc == DR_OK) {
-        rc = manticore_each_difference(s, m.theirs, c->table, a, rescue_row, &m, err);
-    }
+    DR_TRY(manticore_open_other(s, c->node, &m.theirs, err));
+    enum dr_code rc = manticore_each_difference(s, m.theirs, c->table, a, rescue_row, &m, err);
     manticore_close(m.theirs);
     json_decref(m.types);
     dr_str_fini(&m.row);

@@ -103,10 +103,8 @@ static enum dr_code need_other_copy(struct manticore_store *s, const char *node,
                                     const char *cluster, struct dr_arena *a, struct dr_err *err)
 {
     struct manticore_store *other = NULL;
-    enum dr_code rc = manticore_open_other(s, node, &other, err);
-    if (rc == DR_OK) {
-        rc = look_at_other(s, other, table, cluster, a, err);
-    }
+    DR_TRY(manticore_open_other(s, node, &other, err));
+    enum dr_code rc = look_at_other(s, other, table, cluster, a, err);
     manticore_close(other);
     return rc;
 }

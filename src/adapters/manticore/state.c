@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "adapters/manticore/manticore_private.h"
+#include "base/array.h"
 #include "base/words.h"
 
 enum { PREFIX_BYTES = 8, SQL_BYTES = 512, TEXTS = 8, COUNTERS = 11 };
@@ -14,7 +15,8 @@ enum { MAJOR_MIN = 26, MINOR_MIN = 1 }; /* the first release with type='shard' *
 struct clusters {
     struct dr_arena *arena;
     struct manticore_cluster *cluster;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
     const char *only; /* name, or NULL: all */
 };
 
@@ -26,15 +28,7 @@ static struct manticore_cluster *find_or_add(struct clusters *all, const char *n
             return &all->cluster[i];
         }
     }
-    if (all->count == all->room) {
-        uint32_t room = all->room == 0 ? 4 : 2 * all->room;
-        struct manticore_cluster *more = dr_arena_alloc(all->arena, room * sizeof *more);
-        if (all->count > 0) {
-            memcpy(more, all->cluster, all->count * sizeof *more);
-        }
-        all->cluster = more;
-        all->room = room;
-    }
+    DR_ARRAY_GROW_IN(all->arena, all->cluster, all->count, all->room);
     char *copy = dr_arena_printf(all->arena, "%.*s", (int)bytes, name);
     struct manticore_cluster *c = &all->cluster[all->count++];
     *c = (struct manticore_cluster){copy, "", "", "", "", "", "", "-", "-", 0, 0, 0};
@@ -80,9 +74,6 @@ static enum dr_code note_counter(void *arg, const char *const *cell, const char 
             continue;
         }
         struct manticore_cluster *c = find_or_add(all, from, name_bytes);
-        if (c == NULL) {
-            return dr_fail_nomem(err);
-        }
         set_counter(all, c, i, value);
         return DR_OK;
     }
@@ -194,7 +185,6 @@ static enum dr_code describe_shard(struct manticore_store *s, const char *name, 
     struct described d = {0};
     struct manticore_table *table = dr_arena_alloc(shown->arena, sizeof *table);
     const char *sql = dr_arena_printf(shown->arena, "DESC %s", name);
-    dr_str_init(&d.columns);
     enum dr_code rc = manticore_ask(s, sql, note_column, &d, err);
     if (rc == DR_OK) {
         *table = (struct manticore_table){
@@ -277,7 +267,7 @@ enum dr_code manticore_settings(struct manticore_store *s, struct dr_arena *a,
         t.binary = dr_arena_printf(a, "%s:%s", s->host, t.binary + 8);
     }
     *binary = s->binary != NULL ? s->binary : t.binary;
-    return rc == DR_OK && *binary == NULL ? dr_fail_nomem(err) : rc;
+    return rc;
 }
 
 /* "host:9315-9325:replication" */

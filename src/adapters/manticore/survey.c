@@ -213,10 +213,8 @@ static enum dr_code gather_notes(const struct inquiry *q, struct dr_err *err)
             continue;
         }
         json_t *notes = json_object();
-        rc = dr_json_set(json_object_get(q->facts, "notes"), name, notes, err);
-        if (rc == DR_OK) {
-            rc = manticore_notes_read(q->store, name, q->arena, notes, err);
-        }
+        DR_TRY(dr_json_set(json_object_get(q->facts, "notes"), name, notes, err));
+        rc = manticore_notes_read(q->store, name, q->arena, notes, err);
         if (rc == DR_NOT_FOUND) { /* dropped since it was listed */
             rc = DR_OK;
         }
@@ -280,26 +278,18 @@ enum dr_code manticore_survey_spec(void *impl, const char *spec, struct dr_surve
                                    struct dr_err *err)
 {
     struct manticore_store *s = impl;
-    json_t *request = NULL, *facts = json_object();
+    DR_AUTO(json) json_t *request = NULL;
+    DR_AUTO(json) json_t *facts = json_object();
     DR_AUTO(free) char *text = NULL;
-    enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &request, err);
-    if (rc == DR_OK) {
-        rc = gather(&(struct inquiry){s, survey->arena, request, facts}, err);
-    }
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(dr_json_parse("request", spec, strlen(spec), &request, err));
+    DR_TRY(gather(&(struct inquiry){s, survey->arena, request, facts}, err));
     text = dr_json_text(facts);
     survey->node = dr_arena_alloc(survey->arena, sizeof *survey->node);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     if (survey->extra == NULL) {
-        rc = dr_fail_text(err);
-        goto out;
+        return dr_fail_text(err);
     }
     survey->node_count = 1;
     survey->node[0] = dr_arena_strdup(survey->arena, s->shown);
-out:
-    json_decref(facts);
-    json_decref(request);
-    return rc;
+    return DR_OK;
 }

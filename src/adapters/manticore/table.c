@@ -73,9 +73,6 @@ static enum dr_code read_options(const char *text, struct dr_arena *a, struct ma
     t->rest = text;
     t->part = dr_arena_alloc(a, (strlen(text) / strlen("local=''") + 1) * sizeof *t->part);
     while (next_option(&t->rest, a, &option)) {
-        if (option == NULL) {
-            return dr_fail_nomem(err);
-        }
         if (strncasecmp(option, "local=", 6) == 0 || strncasecmp(option, "agent=", 6) == 0) {
             t->part[t->part_count++] = option;
         } else if (strncasecmp(option, "type=", 5) == 0) {

@@ -377,12 +377,11 @@ static enum dr_code check_term(const struct dr_term *t, struct dr_err *err)
 
 enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, struct dr_err *err)
 {
-    bson_t *query = bson_new();
-    enum dr_code rc = DR_OK;
+    DR_AUTO(bson) bson_t *query = bson_new();
     *out = NULL;
-    for (uint32_t i = 0; rc == DR_OK && i < f->term_count; i++) {
-        rc = check_term(&f->term[i], err);
-        if (rc != DR_OK || !is_first_of_field(f, i)) {
+    for (uint32_t i = 0; i < f->term_count; i++) {
+        DR_TRY(check_term(&f->term[i], err));
+        if (!is_first_of_field(f, i)) {
             continue;
         }
         bson_t child;
@@ -394,18 +393,15 @@ enum dr_code mongodb_query_from_filter(const struct dr_filter *f, bson_t **out, 
         }
         is_ok = is_ok && bson_append_document_end(query, &child);
         if (!is_ok) {
-            rc = dr_fail(err, DR_INPUT, "filter: field %.128s cannot be put into a query",
-                         f->term[i].field);
+            return dr_fail(err, DR_INPUT, "filter: field %.128s cannot be put into a query",
+                           f->term[i].field);
         }
     }
-    if (rc == DR_OK && bson_empty(query)) {
-        rc = dr_fail(err, DR_REFUSED, "an empty filter matches all");
-    }
-    if (rc != DR_OK) {
-        bson_destroy(query);
-        return rc;
+    if (bson_empty(query)) {
+        return dr_fail(err, DR_REFUSED, "an empty filter matches all");
     }
     *out = query;
+    query = NULL;
     return DR_OK;
 }
 
@@ -416,20 +412,18 @@ static enum dr_code query_from_spec(struct mongodb_store *s, const struct dr_ran
     DR_AUTO(json)
     json_t *job = json_loads(r->spec, JSON_ALLOW_NUL, NULL); /* as the _id of a file may have */
     *out = NULL;
-    enum dr_code rc =
-        job != NULL ? DR_OK : dr_json_parse("job", r->spec, strlen(r->spec), &job, err);
-    if (rc == DR_OK && mongodb_is_purge(job)) {
+    DR_TRY(job != NULL ? DR_OK : dr_json_parse("job", r->spec, strlen(r->spec), &job, err));
+    if (mongodb_is_purge(job)) {
         return mongodb_selected_query(s, job, r->collection, out, err);
     }
-    const json_t *filter = rc == DR_OK ? json_object_get(job, "filter") : NULL;
+    const json_t *filter = json_object_get(job, "filter");
     if (filter == NULL || json_is_null(filter)) {
-        return rc;
+        return DR_OK;
     }
     if (!json_is_object(filter) || json_object_size(filter) == 0) {
         return dr_fail(err, DR_REFUSED, "filter: an empty filter matches all");
     }
-    rc = mongodb_filter_from_json(filter, out, err);
-    return rc;
+    return mongodb_filter_from_json(filter, out, err);
 }
 
 /* What the query depends on. */

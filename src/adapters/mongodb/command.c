@@ -123,25 +123,23 @@ enum dr_code mongodb_is_empty(struct mongodb_store *s, bool *is_empty_out, struc
 static enum dr_code check_fingerprints(struct mongodb_store *s, const char *planned,
                                        struct dr_err *err)
 {
-    bson_t *listed = NULL, *indexes = NULL;
+    DR_AUTO(bson) bson_t *listed = NULL;
+    DR_AUTO(bson) bson_t *indexes = NULL;
     DR_AUTO(str) struct dr_str now = {0};
-    enum dr_code rc = mongodb_read_definition(s, &listed, &indexes, err);
-    if (rc == DR_OK) {
-        mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
-    }
-    for (const char *word = dr_str_text(&now); rc == DR_OK && *word != '\0';) {
+    DR_TRY(mongodb_read_definition(s, &listed, &indexes, err));
+    mongodb_print_fingerprints(&s->coll, listed, indexes, &now);
+    for (const char *word = dr_str_text(&now); *word != '\0';) {
         size_t bytes = strcspn(word, " ");
         if (memmem(planned, strlen(planned), word, bytes) == NULL) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "mongodb: the indexes, options or shard key of %s changed after planning, "
-                         "and a rollback could not bring the change back; run the job again",
-                         s->coll.ns);
+            return dr_fail(
+                err, DR_REFUSED,
+                "mongodb: the indexes, options or shard key of %s changed after planning, "
+                "and a rollback could not bring the change back; run the job again",
+                s->coll.ns);
         }
         word += bytes + (word[bytes] == ' ');
     }
-    bson_destroy(listed);
-    bson_destroy(indexes);
-    return rc;
+    return DR_OK;
 }
 
 /* A document written between the check and the drop is lost. `fingerprints` may be NULL. */
@@ -174,31 +172,26 @@ static enum dr_code drop_database_if_empty(struct mongodb_store *s, const char *
                                            struct dr_err *err)
 {
     static const char *const built_in[] = {"admin", "config", "local", NULL};
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_t list;
     bson_iter_t it;
     if (is_one_of(database, built_in) || strcmp(database, s->config_db) == 0) {
         return dr_fail(err, DR_REFUSED, "mongodb: the database %s is never dropped", database);
     }
+    DR_AUTO(bson)
     bson_t *command = BCON_NEW("listCollections", BCON_INT32(1), "nameOnly", BCON_BOOL(true));
-    enum dr_code rc =
-        mongodb_run(s, database, command, false, false, &reply, "list collections", err);
-    bson_destroy(command);
-    if (rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch", &list) &&
-        bson_iter_init(&it, &list) && bson_iter_next(&it)) {
+    DR_TRY(mongodb_run(s, database, command, false, false, &reply, "list collections", err));
+    if (mongodb_document(&reply, "cursor.firstBatch", &list) && bson_iter_init(&it, &list) &&
+        bson_iter_next(&it)) {
         bson_t first;
         char key[32];
         (void)snprintf(key, sizeof key, "%s", bson_iter_key(&it));
-        rc = dr_fail(err, DR_REFUSED, "mongodb: the database %s still has collections (%.128s)",
-                     database,
-                     mongodb_document(&list, key, &first) ? mongodb_text(&first, "name") : "");
+        return dr_fail(err, DR_REFUSED, "mongodb: the database %s still has collections (%.128s)",
+                       database,
+                       mongodb_document(&list, key, &first) ? mongodb_text(&first, "name") : "");
     }
-    bson_destroy(&reply);
-    DR_TRY(rc);
-    command = BCON_NEW("dropDatabase", BCON_INT32(1));
-    rc = mongodb_run_command(s, database, command, err);
-    bson_destroy(command);
-    return rc;
+    DR_AUTO(bson) bson_t *drop = BCON_NEW("dropDatabase", BCON_INT32(1));
+    return mongodb_run_command(s, database, drop, err);
 }
 
 enum dr_code mongodb_command(void *impl, const char *node, const struct dr_store_command *first,

@@ -36,14 +36,10 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
     bson_error_t e;
     char *whole = NULL;
     *out = NULL;
-    char *resolved = NULL;
-    enum dr_code rc = dr_named_resolve(text, &resolved, err);
+    DR_AUTO(secret) char *resolved = NULL;
+    DR_TRY(dr_named_resolve(text, &resolved, err));
     const bool is_unclear = has_unclear_password(resolved != NULL ? resolved : text);
-    if (rc == DR_OK) {
-        rc = mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err);
-    }
-    dr_text_wipe(resolved);
-    DR_TRY(rc);
+    DR_TRY(mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err));
     *out = is_unclear ? NULL : mongoc_uri_new_with_error(whole, &e);
     dr_free(whole);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
@@ -146,34 +142,70 @@ enum dr_code mongodb_ask(struct mongodb_store *s, const char *name, bson_t *repl
     return mongodb_run(s, "admin", command, false, false, reply, name, err);
 }
 
+static mongoc_cursor_t *find(mongoc_client_t *client, const char *database, const char *collection,
+                             const bson_t *query, const bson_t *opts,
+                             const mongoc_read_prefs_t *prefs)
+{
+    mongoc_collection_t *c = mongoc_client_get_collection(client, database, collection);
+    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, opts, prefs);
+    mongoc_collection_destroy(c);
+    return cursor;
+}
+
+mongoc_cursor_t *mongodb_find(mongoc_client_t *client, const char *database, const char *collection,
+                              const bson_t *query, const bson_t *opts)
+{
+    return find(client, database, collection, query, opts, NULL);
+}
+
+mongoc_cursor_t *mongodb_find_on_primary(mongoc_client_t *client, const char *database,
+                                         const char *collection, const bson_t *query,
+                                         const bson_t *opts)
+{
+    mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
+    mongoc_cursor_t *cursor = find(client, database, collection, query, opts, primary);
+    mongoc_read_prefs_destroy(primary);
+    return cursor;
+}
+
+enum dr_code mongodb_cursor_status(const struct mongodb_store *s, mongoc_cursor_t *cursor,
+                                   const char *what, struct dr_err *err)
+{
+    bson_error_t e;
+    const bson_t *reply = NULL;
+    return mongoc_cursor_error_document(cursor, &e, &reply)
+               ? mongodb_fail(s, &e, reply, false, what, err)
+               : DR_OK;
+}
+
+enum dr_code mongodb_cursor_end(const struct mongodb_store *s, mongoc_cursor_t *cursor,
+                                enum dr_code rc, const char *what, struct dr_err *err)
+{
+    const enum dr_code status = rc != DR_OK ? rc : mongodb_cursor_status(s, cursor, what, err);
+    mongoc_cursor_destroy(cursor);
+    return status;
+}
+
 enum dr_code mongodb_find_one(struct mongodb_store *s, const char *database, const char *collection,
                               const bson_t *query, const bson_t *opts, bson_t **out,
                               struct dr_err *err)
 {
-    bson_error_t e;
     DR_AUTO(document) bson_t limited = BSON_INITIALIZER;
-    const bson_t *reply = NULL;
     const bson_t *doc = NULL;
     const char *name = NULL;
     char what[MONGODB_NS_BYTES + 32];
-    enum dr_code rc = DR_OK;
     *out = NULL;
     mongoc_client_t *client = client_for(s, database, &name);
     if (opts != NULL) {
         bson_copy_to_excluding_noinit(opts, &limited, "limit", NULL);
     }
     BSON_APPEND_INT64(&limited, "limit", 1);
-    mongoc_collection_t *c = mongoc_client_get_collection(client, name, collection);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, &limited, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(client, name, collection, query, &limited);
     if (mongoc_cursor_next(cursor, &doc)) {
         *out = bson_copy(doc);
-    } else if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        (void)snprintf(what, sizeof what, "read %s.%s", name, collection);
-        rc = mongodb_fail(s, &e, reply, false, what, err);
     }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
+    (void)snprintf(what, sizeof what, "read %s.%s", name, collection);
+    return mongodb_cursor_end(s, cursor, DR_OK, what, err);
 }
 
 static void fini_shards(struct mongodb_store *s)
@@ -221,28 +253,22 @@ static enum dr_code add_shard(struct mongodb_store *s, struct mongodb_shard *fre
 static enum dr_code read_shards(struct mongodb_store *s, struct mongodb_shard *fresh,
                                 uint32_t *count, struct dr_err *err)
 {
-    bson_error_t e;
     DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("sort", "{", "_id", BCON_INT32(1), "}");
     const bson_t *doc = NULL;
-    const bson_t *reply = NULL;
     enum dr_code rc = DR_OK;
-    mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, "shards");
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, &query, opts, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "shards", &query, opts);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         rc = add_shard(s, fresh, count, mongodb_text(doc, "_id"), mongodb_text(doc, "host"), err);
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(s, &e, reply, false, "read the list of shards (config.shards)", err);
-    } else if (rc == DR_OK && *count == 0) {
-        rc = dr_fail(err, DR_NOT_FOUND,
-                     "mongodb: %s.shards names no shard; check drover.configUri and "
-                     "drover.configDb",
-                     s->config_db);
+    DR_TRY(mongodb_cursor_end(s, cursor, rc, "read the list of shards (config.shards)", err));
+    if (*count == 0) {
+        return dr_fail(
+            err, DR_NOT_FOUND,
+            "mongodb: %s.shards names no shard; check drover.configUri and drover.configDb",
+            s->config_db);
     }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_learn_shards(struct mongodb_store *s, struct dr_err *err)
@@ -446,6 +472,19 @@ static enum dr_code learn_kind(struct mongodb_store *s, struct dr_err *err)
     return s->is_router ? learn_cluster(s, err) : learn_replica_set(s, &hello, err);
 }
 
+static enum dr_code connect_all(struct mongodb_store *s, struct mongodb_url *parts,
+                                struct dr_err *err)
+{
+    DR_TRY(mongodb_connect(parts->uri, "the store's URL", &s->client, err));
+    s->config = s->client;
+    DR_TRY(mongodb_connect(parts->uri, "the store's URL", &s->walker, err));
+    if (parts->config_uri != NULL) {
+        s->config = NULL;
+        DR_TRY(mongodb_connect(parts->config_uri, "drover.configUri", &s->config, err));
+    }
+    return learn_kind(s, err);
+}
+
 enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
 {
     struct mongodb_url parts;
@@ -456,18 +495,7 @@ enum dr_code mongodb_open(const char *url, void **impl_out, struct dr_err *err)
     parts.config_db = NULL;
     s->rebalance_ms = parts.rebalance_ms;
     s->scratch = dr_arena_create(SCRATCH_BLOCK_BYTES);
-    enum dr_code rc = mongodb_connect(parts.uri, "the store's URL", &s->client, err);
-    s->config = s->client;
-    if (rc == DR_OK) {
-        rc = mongodb_connect(parts.uri, "the store's URL", &s->walker, err);
-    }
-    if (rc == DR_OK && parts.config_uri != NULL) {
-        s->config = NULL;
-        rc = mongodb_connect(parts.config_uri, "drover.configUri", &s->config, err);
-    }
-    if (rc == DR_OK) {
-        rc = learn_kind(s, err);
-    }
+    enum dr_code rc = connect_all(s, &parts, err);
     mongodb_url_fini(&parts);
     if (rc != DR_OK) {
         mongodb_close(s);

@@ -77,10 +77,7 @@ static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err
             return fail_operator(name, err);
         }
     }
-    if (!bson_concat(t->meanings, &meanings)) {
-        return dr_fail_nomem(err);
-    }
-    return DR_OK;
+    return !bson_concat(t->meanings, &meanings) ? dr_fail_nomem(err) : DR_OK;
 }
 
 static enum dr_code add_term(struct dr_document_filter *f, const char *path, enum dr_filter_op op,

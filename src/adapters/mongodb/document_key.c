@@ -182,10 +182,9 @@ enum dr_code mongodb_document_parse_key(const char *text, const struct dr_docume
 {
     DR_AUTO(document) bson_t meanings = BSON_INITIALIZER;
     enum dr_code rc = append_key_meanings(&meanings, text, err);
-    if (rc == DR_OK) {
-        DR_TRY(mongodb_give_keys(&meanings, keys, err));
-    } else {
+    if (rc != DR_OK) {
         dr_wrap(err, "key %.100s", text);
+        return rc;
     }
-    return rc;
+    return mongodb_give_keys(&meanings, keys, err);
 }

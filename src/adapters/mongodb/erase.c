@@ -41,15 +41,13 @@ struct eraser {
 static enum dr_code check_place(const struct eraser *e, const bson_t *key, struct dr_err *err)
 {
     const struct mongodb_coll *c = &e->s->coll;
-    bson_t index_key;
+    DR_AUTO(document) bson_t index_key = BSON_INITIALIZER;
     bool is_in = true;
     if (e->range->access != DR_BY_SHARD_RANGE && e->range->access != DR_BY_SHARD_HASHED) {
         return DR_OK;
     }
     (void)mongodb_index_key(c->pattern, key, true, &index_key);
-    enum dr_code rc = mongodb_key_in_range(c, e->range, &index_key, &is_in, err);
-    bson_destroy(&index_key);
-    DR_TRY(rc);
+    DR_TRY(mongodb_key_in_range(c, e->range, &index_key, &is_in, err));
     if (!is_in) {
         return dr_fail(
             err, DR_CORRUPT,
@@ -91,15 +89,15 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
         return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was erased",
                        r->collection);
     }
-    enum dr_code rc = mongodb_check_kind(s, &s->coll, err);
-    if (rc == DR_OK && (r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED)) {
-        rc = mongodb_check_key(&s->coll, r, err);
+    DR_TRY(mongodb_check_kind(s, &s->coll, err));
+    if (r->access == DR_BY_SHARD_RANGE || r->access == DR_BY_SHARD_HASHED) {
+        DR_TRY(mongodb_check_key(&s->coll, r, err));
     }
-    if (rc == DR_OK && s->coll.kind == MONGODB_SHARDED && s->shard_count > 1) {
-        rc = mongodb_shards_of_range(s, r, &shards, err);
+    if (s->coll.kind == MONGODB_SHARDED && s->shard_count > 1) {
+        DR_TRY(mongodb_shards_of_range(s, r, &shards, err));
     }
     e->is_spread = shards != 1;
-    return rc == DR_OK ? mongodb_key_hint_use(s, err) : rc;
+    return mongodb_key_hint_use(s, err);
 }
 
 static enum dr_code prepare(struct eraser *e, struct dr_err *err)

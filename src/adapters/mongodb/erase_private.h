@@ -37,8 +37,7 @@ uint64_t mongodb_id_hash(const bson_t *doc);
 DR_MUST enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key,
                                            uint64_t id_hash, struct dr_err *err);
 /* Go to `key` with nothing given there yet. */
-DR_MUST enum dr_code mongodb_position_jump(struct mongodb_position *p, const bson_t *key,
-                                           struct dr_err *err);
+void mongodb_position_jump(struct mongodb_position *p, const bson_t *key);
 bool mongodb_position_has(const struct mongodb_position *p, const bson_t *key, uint64_t id_hash);
 /* Order of two documents of an index's keys, by their values alone. A shorter one is a prefix. */
 int mongodb_key_compare(const bson_t *a, const bson_t *b);

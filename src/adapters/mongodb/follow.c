@@ -134,8 +134,7 @@ enum dr_code mongodb_follow_scan(void *impl, const struct dr_range *range,
         return rc;
     }
     bool is_rekeyed = false;
-    rc = ask_changelog(s, &is_rekeyed, err);
-    DR_TRY(rc);
+    DR_TRY(ask_changelog(s, &is_rekeyed, err));
     if (!is_rekeyed) {
         return DR_CONFLICT;
     }
@@ -174,19 +173,21 @@ enum dr_code mongodb_follow_count(void *impl, const struct dr_range *range, uint
     return has_any ? mongodb_count(s, &now, rows_out, err) : DR_OK;
 }
 
+static enum dr_code follow_and_take(struct mongodb_store *s, const struct dr_range *range,
+                                    struct dr_take *take, struct dr_err *err)
+{
+    struct dr_range now;
+    DR_TRY(mongodb_follow(s, range, &now, err));
+    DR_TRY(mongodb_watch(s, &now, err));
+    return mongodb_take(s, &now, take, err);
+}
+
 /* Every batch of an erase begins here, before anything is read. */
 enum dr_code mongodb_follow_take(void *impl, const struct dr_range *range, struct dr_take *take,
                                  struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    struct dr_range now;
-    enum dr_code rc = mongodb_follow(s, range, &now, err);
-    if (rc == DR_OK) {
-        rc = mongodb_watch(s, &now, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_take(s, &now, take, err);
-    }
+    enum dr_code rc = follow_and_take(s, range, take, err);
     if (rc == DR_CONFLICT && take->count == 0) { /* the scan that follows looks into it */
         dr_err_clear(err);
         rc = DR_OK;

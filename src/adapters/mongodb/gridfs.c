@@ -27,9 +27,8 @@ static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson
                              bson_t *ids, struct dr_err *err)
 {
     char database[MONGODB_NS_BYTES], digits[16];
-    const bson_t *doc = NULL, *reply = NULL;
+    const bson_t *doc = NULL;
     const char *key = NULL;
-    bson_error_t e;
     bson_iter_t it;
     const char *field = dr_glob_match("*.chunks", ns) ? "files_id" : "_id";
     size_t dot = strcspn(ns, ".");
@@ -37,21 +36,14 @@ static enum dr_code read_ids(struct mongodb_store *s, const char *ns, const bson
     DR_AUTO(bson)
     bson_t *opts = BCON_NEW("projection", "{", field, BCON_INT32(1), "}", "limit",
                             BCON_INT64(FILES_MAX + 1), "readConcern", "{", "level", "local", "}");
-    mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
-    mongoc_collection_t *files = mongoc_client_get_collection(s->client, database, ns + dot + 1);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(files, query, opts, primary);
+    mongoc_cursor_t *cursor =
+        mongodb_find_on_primary(s->client, database, ns + dot + 1, query, opts);
     for (uint32_t n = 0; mongoc_cursor_next(cursor, &doc) && bson_iter_init_find(&it, doc, field);
          n++) {
         (void)bson_uint32_to_string(n, &key, digits, sizeof digits);
         (void)bson_append_iter(ids, key, -1, &it);
     }
-    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mongodb_fail(s, &e, reply, false, ns, err)
-                          : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(files);
-    mongoc_read_prefs_destroy(primary);
-    return rc;
+    return mongodb_cursor_end(s, cursor, DR_OK, ns, err);
 }
 
 static json_t *ids_to_json(const bson_t *ids)

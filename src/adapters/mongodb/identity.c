@@ -111,8 +111,8 @@ static enum dr_code add_server(struct mongodb_store *s, char *words, struct dr_e
     enum dr_code rc = ask(s, "admin", BCON_NEW("replSetGetConfig", BCON_INT32(1)), &reply, err);
     add_id(words, "mongodb-set:", &reply, "config.settings.replicaSetId");
     DR_TRY(rc);
-    DR_TRY(add_collections(s, "admin", BCON_NEW("name", "system.version"), words,
-                           err)); /* a server creates this collection once, at its first start */
+    /* A server creates this collection once, at its first start. */
+    DR_TRY(add_collections(s, "admin", BCON_NEW("name", "system.version"), words, err));
     return words[0] != '\0' ? DR_OK : add_own_collections(s, words, err);
 }
 

@@ -6,43 +6,34 @@
 
 enum dr_code mongodb_read_indexes(struct mongodb_store *s, bson_t *out, struct dr_err *err)
 {
-    bson_error_t e;
     const bson_t *index = NULL;
-    const bson_t *reply = NULL;
     char text[16];
     const char *key = NULL;
     uint32_t count = 0;
-    enum dr_code rc = DR_OK;
     mongoc_collection_t *c =
         mongoc_client_get_collection(s->client, s->coll.database, s->coll.name);
     mongoc_cursor_t *cursor = mongoc_collection_find_indexes_with_opts(c, NULL);
+    mongoc_collection_destroy(c);
     while (mongoc_cursor_next(cursor, &index)) {
         (void)bson_uint32_to_string(count++, &key, text, sizeof text);
         (void)bson_append_document(out, key, -1, index);
     }
-    if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(s, &e, reply, false, "list indexes", err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
+    return mongodb_cursor_end(s, cursor, DR_OK, "list indexes", err);
 }
 
 enum dr_code mongodb_read_definition(struct mongodb_store *s, bson_t **listed_out,
                                      bson_t **indexes_out, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
-    bson_t reply, listed;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    bson_t listed;
     DR_AUTO(bson)
     bson_t *command =
         BCON_NEW("listCollections", BCON_INT32(1), "filter", "{", "name", BCON_UTF8(c->name), "}");
-    enum dr_code rc =
-        mongodb_run(s, c->database, command, false, false, &reply, "list collections", err);
-    *listed_out = rc == DR_OK && mongodb_document(&reply, "cursor.firstBatch.0", &listed)
-                      ? bson_copy(&listed)
-                      : NULL;
-    bson_destroy(&reply);
-    DR_TRY(rc);
+    *listed_out = NULL;
+    DR_TRY(mongodb_run(s, c->database, command, false, false, &reply, "list collections", err));
+    *listed_out =
+        mongodb_document(&reply, "cursor.firstBatch.0", &listed) ? bson_copy(&listed) : NULL;
     if (*listed_out == NULL) {
         return dr_fail(err, DR_STALE, "mongodb: %s has just been dropped or renamed", c->ns);
     }
@@ -135,24 +126,22 @@ static bson_t *make_padding(const struct mongodb_coll *c, const bson_t *key)
 enum dr_code mongodb_key_hint_use(struct mongodb_store *s, struct dr_err *err)
 {
     const struct mongodb_coll *c = &s->coll;
-    bson_t indexes = BSON_INITIALIZER, found;
+    DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
+    bson_t found;
     if (c->kind != MONGODB_SHARDED || (s->key_hint != NULL && s->key_hint_epoch == c->epoch)) {
         return DR_OK;
     }
-    enum dr_code rc = mongodb_read_indexes(s, &indexes, err);
-    if (rc == DR_OK) {
-        const char *name = mongodb_find_key_index(c, &indexes, &found);
-        const bson_t *key = name != NULL ? &found : c->pattern;
-        bson_destroy(s->key_hint);
-        bson_destroy(s->key_padding);
-        s->key_hint = name != NULL && count_indexes_on(&indexes, key) > 1
-                          ? BCON_NEW("hint", BCON_UTF8(name))
-                          : BCON_NEW("hint", BCON_DOCUMENT(key));
-        s->key_padding = make_padding(c, key);
-        s->key_hint_epoch = c->epoch;
-    }
-    bson_destroy(&indexes);
-    return rc;
+    DR_TRY(mongodb_read_indexes(s, &indexes, err));
+    const char *name = mongodb_find_key_index(c, &indexes, &found);
+    const bson_t *key = name != NULL ? &found : c->pattern;
+    bson_destroy(s->key_hint);
+    bson_destroy(s->key_padding);
+    s->key_hint = name != NULL && count_indexes_on(&indexes, key) > 1
+                      ? BCON_NEW("hint", BCON_UTF8(name))
+                      : BCON_NEW("hint", BCON_DOCUMENT(key));
+    s->key_padding = make_padding(c, key);
+    s->key_hint_epoch = c->epoch;
+    return DR_OK;
 }
 
 void mongodb_append_key_hint(const struct mongodb_store *s, bson_t *to)

@@ -226,26 +226,30 @@ static enum dr_code use_listed(struct mongodb_store *s, struct dr_err *err)
     return rc;
 }
 
-enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr_err *err)
+static enum dr_code read_layout(struct mongodb_store *s, const char *ns, struct dr_err *err)
 {
     DR_AUTO(bson) bson_t *entry = NULL;
     bson_t key;
-    mongodb_coll_fini(&s->coll);
-    enum dr_code rc = take_name(&s->coll, ns, err);
-    assert(rc != DR_OK || s->coll.name != NULL);
-    if (rc == DR_OK && s->is_router && !s->is_config_hidden) {
+    DR_TRY(take_name(&s->coll, ns, err));
+    assert(s->coll.name != NULL);
+    if (s->is_router && !s->is_config_hidden) {
         DR_AUTO(bson) bson_t *query = BCON_NEW("_id", BCON_UTF8(s->coll.ns));
-        rc = mongodb_find_one(s, "config", "collections", query, NULL, &entry, err);
+        DR_TRY(mongodb_find_one(s, "config", "collections", query, NULL, &entry, err));
     }
-    if (rc == DR_OK) {
-        rc = entry != NULL && !mongodb_is_true(entry, "dropped") &&
-                     mongodb_document(entry, "key", &key)
-                 ? use_sharded(s, entry, &key, err)
-                 : use_listed(s, err);
-    }
-    if (rc == DR_OK && dr_starts_with(s->coll.name, "system.")) {
+    DR_TRY(entry != NULL && !mongodb_is_true(entry, "dropped") &&
+                   mongodb_document(entry, "key", &key)
+               ? use_sharded(s, entry, &key, err)
+               : use_listed(s, err));
+    if (dr_starts_with(s->coll.name, "system.")) {
         s->coll.kind = MONGODB_SYSTEM;
     }
+    return DR_OK;
+}
+
+enum dr_code mongodb_coll_use(struct mongodb_store *s, const char *ns, struct dr_err *err)
+{
+    mongodb_coll_fini(&s->coll);
+    enum dr_code rc = read_layout(s, ns, err);
     if (rc != DR_OK) {
         mongodb_coll_fini(&s->coll);
         dr_wrap(err, "layout of %.128s", ns);
@@ -285,10 +289,8 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
                enum dr_code (*take)(void *arg, const bson_t *chunk, struct dr_err *err), void *arg,
                struct dr_err *err)
 {
-    bson_error_t e;
     DR_AUTO(document) bson_t query = BSON_INITIALIZER;
     const bson_t *doc = NULL;
-    const bson_t *reply = NULL;
     enum dr_code rc = DR_OK;
     append_owner(&s->coll, &query);
     if (!append_bound(&query, "min", "$lt", upto, &s->coll) ||
@@ -298,17 +300,11 @@ mongodb_chunks(struct mongodb_store *s, const struct dr_bound *from, const struc
     DR_AUTO(bson)
     bson_t *opts =
         BCON_NEW("sort", "{", "min", BCON_INT32(1), "}", "batchSize", BCON_INT32(CHUNK_PAGE));
-    mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, "chunks");
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, &query, opts, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "chunks", &query, opts);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         rc = take(arg, doc, err);
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(s, &e, reply, false, "read the chunks (config.chunks)", err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
+    return mongodb_cursor_end(s, cursor, rc, "read the chunks (config.chunks)", err);
 }
 
 struct shard_set {

@@ -365,8 +365,7 @@ static enum dr_code count_hold(void *impl, const json_t *hold, struct dr_legal_c
 {
     struct mongodb_store *s = impl;
     const char *table = dr_json_get_text(hold, "table"), *uuid = dr_json_get_text(hold, "oid");
-    const bson_t *listed = NULL, *reply = NULL;
-    bson_error_t failure;
+    const bson_t *listed = NULL;
     bool is_found = false;
     enum dr_code rc = DR_OK;
     mongoc_database_t *d =
@@ -382,10 +381,7 @@ static enum dr_code count_hold(void *impl, const json_t *hold, struct dr_legal_c
             rc = count_collection(s, hold, name, &e, out, err);
         }
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &failure, &reply)) {
-        rc = mongodb_fail(s, &failure, reply, false, "list collections", err);
-    }
-    mongoc_cursor_destroy(cursor);
+    rc = mongodb_cursor_end(s, cursor, rc, "list collections", err);
     mongoc_database_destroy(d);
     return rc != DR_OK || is_found ? rc : dr_legal_count_missing(hold, err);
 }

@@ -170,10 +170,8 @@ static enum dr_code add_update(struct masking *m, uint32_t k, const bson_t *docu
 static bool is_masked(struct masking *m, uint32_t k)
 {
     DR_AUTO(document) bson_t unused = BSON_INITIALIZER;
-    const bool is_so =
-        m->now[k] != NULL &&
-        mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &unused).masked > 0;
-    return is_so;
+    return m->now[k] != NULL &&
+           mongodb_mask_compare(&m->masker, item_at(m, k), m->now[k], &unused).masked > 0;
 }
 
 static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *err)
@@ -195,19 +193,21 @@ static enum dr_code refuse(const struct masking *m, uint32_t k, struct dr_err *e
     return rc;
 }
 
-static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct dr_err *err)
+static enum dr_code send_updates(struct masking *m, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
-        bson_t set = BSON_INITIALIZER, document;
+    for (uint32_t k = 0; k < m->count; k++) {
+        DR_AUTO(document) bson_t set = BSON_INITIALIZER;
+        bson_t document;
         (void)bson_init_static(&document, item_at(m, k)->value, item_at(m, k)->value_len);
         mongodb_mask_changes(&m->masker, item_at(m, k), &set);
-        rc = bson_empty(&set) ? DR_OK : add_update(m, k, &document, &set, err);
-        bson_destroy(&set);
+        DR_TRY(bson_empty(&set) ? DR_OK : add_update(m, k, &document, &set, err));
     }
-    if (rc == DR_OK) {
-        rc = send_waiting(m, err);
-    }
+    return send_waiting(m, err);
+}
+
+static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct dr_err *err)
+{
+    enum dr_code rc = send_updates(m, err);
     tally->erased += m->matched;
     DR_TRY(rc);
     for (uint32_t k = 0; k < m->count; k++) {
@@ -217,9 +217,9 @@ static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct
         return DR_OK;
     }
     /* The reply gives only a number. The marks are believed only if they agree with it. */
-    rc = fetch(m, err);
+    DR_TRY(fetch(m, err));
     uint64_t left = m->count - m->matched;
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
+    for (uint32_t k = 0; k < m->count; k++) {
         item_at(m, k)->has_stayed = m->matched == 0 || !is_masked(m, k);
         if (left > 0 && (m->now[k] == NULL || !m->is_sent[k])) {
             tally->absent++;
@@ -227,7 +227,7 @@ static enum dr_code mask_slice(struct masking *m, struct dr_tally *tally, struct
         }
     }
     tally->changed += left;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_mask_erase(struct mongodb_store *s, const struct dr_range *range,
@@ -299,9 +299,9 @@ static enum dr_code settle(struct masking *m, struct mongodb_restorer *r, uint32
 static enum dr_code undo_round(struct masking *m, bool is_dry, const char **overwritten,
                                bool *is_done_out, struct dr_err *err)
 {
-    enum dr_code rc = fetch(m, err);
+    DR_TRY(fetch(m, err));
     *is_done_out = true;
-    for (uint32_t k = 0; rc == DR_OK && k < m->count; k++) {
+    for (uint32_t k = 0; k < m->count; k++) {
         DR_AUTO(document) bson_t set = BSON_INITIALIZER;
         if (m->now[k] != NULL && m->refusal[k] == 0 && item_at(m, k)->reject == NULL) {
             const struct mongodb_mask_state state =
@@ -314,7 +314,7 @@ static enum dr_code undo_round(struct masking *m, bool is_dry, const char **over
             }
         }
     }
-    return rc == DR_OK ? send_waiting(m, err) : rc;
+    return send_waiting(m, err);
 }
 
 static enum dr_code undo_slice(struct masking *m, struct mongodb_restorer *r, struct dr_err *err)

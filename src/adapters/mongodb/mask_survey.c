@@ -209,8 +209,9 @@ static enum dr_code check_sample(struct mongodb_restorer *r, const struct dr_ran
     return DR_OK;
 }
 
-enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *range,
-                                struct dr_err *err)
+static enum dr_code check_validator(struct mongodb_store *s, const struct dr_range *range,
+                                    struct dr_batch *batch, struct mongodb_restorer *r,
+                                    struct dr_err *err)
 {
     static const struct dr_budget budget = {.items_max = SAMPLE_ITEMS,
                                             .bytes_max = SAMPLE_BYTES,
@@ -218,23 +219,26 @@ enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *
                                             .with_values = true,
                                             .is_sample = true};
     static const struct dr_cursor start = {0};
-    DR_AUTO(batch) struct dr_batch *batch = NULL;
     struct dr_err unread; /* the plan may have yet to create its index */
     bson_t validator;
-    DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
-    enum dr_code rc = dr_batch_create(&batch, err);
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use(s, range->collection, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_read_definition(s, &r->listed, NULL, err);
-    }
+    DR_TRY(mongodb_coll_use(s, range->collection, err));
+    DR_TRY(mongodb_read_definition(s, &r->listed, NULL, err));
     r->s = s;
     r->batch = batch;
-    if (rc == DR_OK && mongodb_active_validator(r->listed, &validator) &&
+    if (mongodb_active_validator(r->listed, &validator) &&
         mongodb_follow_scan(s, range, &budget, &start, batch, &unread) == DR_OK) {
-        rc = check_sample(r, range, &validator, err);
+        DR_TRY(check_sample(r, range, &validator, err));
     }
+    return DR_OK;
+}
+
+enum dr_code mongodb_mask_check(struct mongodb_store *s, const struct dr_range *range,
+                                struct dr_err *err)
+{
+    DR_AUTO(batch) struct dr_batch *batch = NULL;
+    DR_AUTO(free) struct mongodb_restorer *r = dr_calloc(1, sizeof *r);
+    DR_TRY(dr_batch_create(&batch, err));
+    enum dr_code rc = check_validator(s, range, batch, r, err);
     mongodb_live_close(s);
     bson_destroy(r->listed);
     return rc;

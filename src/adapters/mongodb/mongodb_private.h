@@ -194,6 +194,18 @@ void mongodb_close(void *impl);
 DR_MUST enum dr_code mongodb_run(struct mongodb_store *s, const char *database,
                                  const bson_t *command, bool is_write, bool accepts_errors,
                                  bson_t *reply, const char *what, struct dr_err *err);
+/* Starts a find with the URL's read preference, or on the primary. `opts` may be NULL. */
+mongoc_cursor_t *mongodb_find(mongoc_client_t *client, const char *database, const char *collection,
+                              const bson_t *query, const bson_t *opts);
+mongoc_cursor_t *mongodb_find_on_primary(mongoc_client_t *client, const char *database,
+                                         const char *collection, const bson_t *query,
+                                         const bson_t *opts);
+/* The cursor's failure, if it has one. `what` names the read in the message. */
+DR_MUST enum dr_code mongodb_cursor_status(const struct mongodb_store *s, mongoc_cursor_t *cursor,
+                                           const char *what, struct dr_err *err);
+/* Destroys the cursor. Returns `rc` if that is a failure, and otherwise the cursor's status. */
+DR_MUST enum dr_code mongodb_cursor_end(const struct mongodb_store *s, mongoc_cursor_t *cursor,
+                                        enum dr_code rc, const char *what, struct dr_err *err);
 /* Runs {name: 1} on the database admin. */
 DR_MUST enum dr_code mongodb_ask(struct mongodb_store *s, const char *name, bson_t *reply,
                                  struct dr_err *err);

@@ -17,26 +17,18 @@ static enum dr_code each_document(struct mongodb_store *s, const char *collectio
                                   void (*read)(const bson_t *doc, struct mongodb_move *out),
                                   take_move take, void *arg, struct dr_err *err)
 {
-    bson_error_t e;
     const bson_t *doc = NULL;
-    const bson_t *reply = NULL;
     char what[160];
     enum dr_code rc = DR_OK;
-    mongoc_collection_t *c = mongoc_client_get_collection(s->config, s->config_db, collection);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, NULL, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, collection, query, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         struct mongodb_move move;
         read(doc, &move);
         rc = take(arg, &move, err);
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        (void)snprintf(what, sizeof what, "look for moving chunks in %.100s.%s", s->config_db,
-                       collection);
-        rc = mongodb_fail(s, &e, reply, false, what, err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc;
+    (void)snprintf(what, sizeof what, "look for moving chunks in %.100s.%s", s->config_db,
+                   collection);
+    return mongodb_cursor_end(s, cursor, rc, what, err);
 }
 
 static void read_migration(const bson_t *doc, struct mongodb_move *out)
@@ -130,16 +122,14 @@ enum dr_code mongodb_each_move(struct mongodb_store *s, take_move take, void *ar
                                size_t note_bytes, struct dr_err *err)
 {
     struct dr_err own = {0};
-    bson_t all = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t all = BSON_INITIALIZER;
     note[0] = '\0';
     if (!s->is_router || s->is_config_hidden) {
         return DR_OK; /* nothing can move, or it cannot be seen */
     }
-    enum dr_code rc = each_document(s, "migrations", &all, read_migration, take, arg, err);
-    bson_destroy(&all);
-    DR_TRY(rc);
+    DR_TRY(each_document(s, "migrations", &all, read_migration, take, arg, err));
     DR_TRY(each_lock(s, take, arg, err));
-    rc = each_operation(s, take, arg, &own);
+    enum dr_code rc = each_operation(s, take, arg, &own);
     if (rc == DR_DENIED) {
         dr_copy_text(note, note_bytes,
                      "currentOp is not permitted (grant inprog, for example by clusterMonitor); "

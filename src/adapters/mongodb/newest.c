@@ -58,13 +58,10 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
 static enum dr_code require_plain(struct mongodb_scope *c, const char *field, json_t *condition,
                                   struct dr_err *err)
 {
-    struct mongodb_scope part = {.query = json_object()};
-    enum dr_code rc = mongodb_scope_compare(&part, field, condition, err);
-    if (rc == DR_OK) {
-        rc = mongodb_scope_require(c, json_incref(part.query), err);
-    }
-    json_decref(part.query);
-    return rc;
+    DR_AUTO(json) json_t *query = json_object();
+    struct mongodb_scope part = {.query = query};
+    DR_TRY(mongodb_scope_compare(&part, field, condition, err));
+    return mongodb_scope_require(c, json_incref(query), err);
 }
 
 /* The document that has `skip` newer ones, with only `by` and _id. */
@@ -99,26 +96,17 @@ static json_t *upper_end(const bson_t *top, const char *by)
 enum dr_code mongodb_scope_newest(struct mongodb_scope *c, struct dr_err *err)
 {
     const struct dr_newest *rule = &c->age->newest;
-    bson_t *query = NULL, *top = NULL;
-    enum dr_code rc = guard(c, err);
-    for (uint32_t i = 0; rc == DR_OK && i <= rule->per_count; i++) {
-        rc = require_plain(c, i < rule->per_count ? rule->per[i] : rule->by,
-                           json_pack("{s:n}", "$ne"), err);
+    DR_AUTO(bson) bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *top = NULL;
+    DR_TRY(guard(c, err));
+    for (uint32_t i = 0; i <= rule->per_count; i++) {
+        DR_TRY(require_plain(c, i < rule->per_count ? rule->per[i] : rule->by,
+                             json_pack("{s:n}", "$ne"), err));
     }
-    if (rc == DR_OK) {
-        rc = mongodb_filter_from_json(c->query, &query, err);
-    }
-    if (rc == DR_OK) {
-        rc = find_nth(c->s, query, rule->by, 0, &top, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err);
-    }
-    bson_destroy(query);
-    bson_destroy(top);
-    return rc != DR_OK || json_object_set_new(c->facts, "among", json_deep_copy(c->query)) == 0
-               ? rc
-               : dr_fail_text(err);
+    DR_TRY(mongodb_filter_from_json(c->query, &query, err));
+    DR_TRY(find_nth(c->s, query, rule->by, 0, &top, err));
+    DR_TRY(mongodb_scope_require(c, json_pack("{s:o}", rule->by, upper_end(top, rule->by)), err));
+    return dr_json_set(c->facts, "among", json_deep_copy(c->query), err);
 }
 
 static json_t *ranking_stage(const struct dr_newest *rule)
@@ -139,32 +127,27 @@ enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct dr_age *
                                   const json_t *among, const bson_t *query, bson_t *reply,
                                   struct dr_err *err)
 {
-    bson_t *first = NULL, *ranking = NULL;
+    DR_AUTO(bson) bson_t *first = NULL;
+    DR_AUTO(bson) bson_t *ranking = NULL;
     DR_AUTO(json) json_t *stage = ranking_stage(&age->newest);
     DR_AUTO(free) char *time = dr_asprintf("$%s", age->has_limit ? age->column : age->newest.by);
-    enum dr_code rc =
-        stage == NULL ? dr_fail_text(err) : mongodb_filter_from_json(among, &first, err);
-    if (rc == DR_OK) {
-        rc = mongodb_filter_from_json(stage, &ranking, err);
-    }
     bson_init(reply);
-    if (rc == DR_OK) {
-        DR_AUTO(bson)
-        bson_t *command =
-            BCON_NEW("aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match",
-                     BCON_DOCUMENT(first), "}", BCON_DOCUMENT(ranking), "{", "$match", "{",
-                     "drover_rank", "{", "$gt", BCON_INT64((int64_t)age->newest.count), "}", "}",
-                     "}", "{", "$match", BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id",
-                     BCON_NULL, "n", "{", "$sum", BCON_INT32(1), "}", "oldest", "{", "$min",
-                     BCON_UTF8(time), "}", "}", "}", "]", "allowDiskUse", BCON_BOOL(true),
-                     "collation", "{", "locale", "simple", "}", "cursor", "{", "}");
-        bson_destroy(reply);
-        rc = mongodb_run(s, s->coll.database, command, false, false, reply,
-                         "rank the documents (needs MongoDB 5.0)", err);
+    if (stage == NULL) {
+        return dr_fail_text(err);
     }
-    bson_destroy(first);
-    bson_destroy(ranking);
-    return rc;
+    DR_TRY(mongodb_filter_from_json(among, &first, err));
+    DR_TRY(mongodb_filter_from_json(stage, &ranking, err));
+    DR_AUTO(bson)
+    bson_t *command = BCON_NEW(
+        "aggregate", BCON_UTF8(s->coll.name), "pipeline", "[", "{", "$match", BCON_DOCUMENT(first),
+        "}", BCON_DOCUMENT(ranking), "{", "$match", "{", "drover_rank", "{", "$gt",
+        BCON_INT64((int64_t)age->newest.count), "}", "}", "}", "{", "$match", BCON_DOCUMENT(query),
+        "}", "{", "$group", "{", "_id", BCON_NULL, "n", "{", "$sum", BCON_INT32(1), "}", "oldest",
+        "{", "$min", BCON_UTF8(time), "}", "}", "}", "]", "allowDiskUse", BCON_BOOL(true),
+        "collation", "{", "locale", "simple", "}", "cursor", "{", "}");
+    bson_destroy(reply);
+    return mongodb_run(s, s->coll.database, command, false, false, reply,
+                       "rank the documents (needs MongoDB 5.0)", err);
 }
 
 /* ---- a batch ---- */
@@ -244,9 +227,8 @@ enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest
                                   const bson_t *doc, bool *is_kept_out, struct dr_err *err)
 {
     const struct parent *p = NULL;
-    enum dr_code rc = n == NULL ? DR_OK : find_parent(s, n, doc, &p, err);
     *is_kept_out = n != NULL;
-    DR_TRY(rc);
+    DR_TRY(n == NULL ? DR_OK : find_parent(s, n, doc, &p, err));
     if (p != NULL && p->last != NULL) {
         const int order = compare_field(doc, p->last, n->rule->by);
         *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;

@@ -53,15 +53,18 @@ static enum dr_code take_chunk(void *arg, const bson_t *chunk, struct dr_err *er
     return DR_OK;
 }
 
+static enum dr_code count_gaps(struct mongodb_store *s, struct counter *n, struct dr_err *err)
+{
+    static const struct dr_bound open = {0};
+    DR_TRY(mongodb_chunks(s, &open, &open, take_chunk, n, err));
+    return count_gap(n, err);
+}
+
 static enum dr_code count_on(struct mongodb_store *s, struct mongodb_shard *shard,
                              uint64_t *count_out, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
     struct counter n = {.s = s, .shard = shard};
-    enum dr_code rc = mongodb_chunks(s, &open, &open, take_chunk, &n, err);
-    if (rc == DR_OK) {
-        rc = count_gap(&n, err);
-    }
+    enum dr_code rc = count_gaps(s, &n, err);
     mongodb_clear_doc(&n.from);
     mongodb_clear_doc(&n.upto);
     *count_out = n.orphans;

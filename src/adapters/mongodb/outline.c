@@ -71,7 +71,6 @@ static void note_values(bson_iter_t *it, const char *parent, unsigned depth, boo
 static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fields,
                            struct dr_err *err)
 {
-    bson_error_t e;
     bson_iter_t it;
     const bson_t *doc = NULL;
     const bson_t everything = BSON_INITIALIZER;
@@ -79,18 +78,13 @@ static enum dr_code sample(struct mongodb_store *s, int direction, json_t **fiel
     if (direction < 0) {
         BCON_APPEND(options, "sort", "{", "_id", BCON_INT32(-1), "}");
     }
-    mongoc_collection_t *c =
-        mongoc_client_get_collection(s->client, s->coll.database, s->coll.name);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, &everything, options, NULL);
+    mongoc_cursor_t *cursor =
+        mongodb_find(s->client, s->coll.database, s->coll.name, &everything, options);
     while (mongoc_cursor_next(cursor, &doc) && bson_iter_init(&it, doc)) {
         note_values(&it, "", 0, false, false, fields);
     }
-    const enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &doc)
-                                ? mongodb_fail(s, &e, doc, false, s->coll.ns, err)
-                                : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
-    return rc == DR_OK && *fields == NULL ? dr_fail_text(err) : rc;
+    DR_TRY(mongodb_cursor_end(s, cursor, DR_OK, s->coll.ns, err));
+    return *fields == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static bool leads_an_index(const bson_t *indexes, const char *path)

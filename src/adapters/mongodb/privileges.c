@@ -144,10 +144,9 @@ static bool may_be_sharded(struct mongodb_store *s)
     struct dr_err unused;
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     DR_AUTO(bson) bson_t *command = BCON_NEW("collStats", BCON_UTF8(s->coll.name));
-    bool is_possible = mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats",
-                                   &unused) != DR_OK ||
-                       mongodb_is_true(&reply, "sharded");
-    return is_possible;
+    return mongodb_run(s, s->coll.database, command, false, false, &reply, "collStats", &unused) !=
+               DR_OK ||
+           mongodb_is_true(&reply, "sharded");
 }
 
 static const char *find_missing_for_drop(const struct promise *p)

@@ -237,11 +237,10 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
 {
     struct mongodb_store *s = look->s;
     const struct mongodb_coll *c = &s->coll;
-    bson_t filter = BSON_INITIALIZER, opts = BSON_INITIALIZER, part;
-    const bson_t *doc = NULL, *reply = NULL;
-    bson_error_t e;
-    mongoc_collection_t *collection = mongoc_client_get_collection(s->client, c->database, c->name);
-    mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
+    DR_AUTO(document) bson_t filter = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t opts = BSON_INITIALIZER;
+    bson_t part;
+    const bson_t *doc = NULL;
     (void)bson_append_document_begin(&filter, "_id", -1, &part);
     (void)bson_append_array(&part, "$in", -1, ids);
     (void)bson_append_document_end(&filter, &part);
@@ -258,19 +257,12 @@ static enum dr_code find_ids(struct look *look, const bson_t *ids, const bson_t 
         append_key_projection(c, &opts);
     }
     mongodb_append_collation(c, &opts);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, &filter, &opts, primary);
+    mongoc_cursor_t *cursor =
+        mongodb_find_on_primary(s->client, c->database, c->name, &filter, &opts);
     while (mongoc_cursor_next(cursor, &doc)) {
         note_doc(look, doc, is_first);
     }
-    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mongodb_fail(s, &e, reply, false, c->ns, err)
-                          : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(collection);
-    mongoc_read_prefs_destroy(primary);
-    bson_destroy(&filter);
-    bson_destroy(&opts);
-    return rc;
+    return mongodb_cursor_end(s, cursor, DR_OK, c->ns, err);
 }
 
 static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,
@@ -286,18 +278,13 @@ static enum dr_code look_up(struct mongodb_store *s, const struct dr_batch *batc
                         .with_values = batch->item[from].value != NULL};
     DR_AUTO(document) bson_t ids = BSON_INITIALIZER;
     memset(seen, MONGODB_SEEN_NOTHING, look.count);
-    look.named = dr_calloc(look.count, sizeof *look.named);
-    enum dr_code rc = name_items(&look, &ids, err);
-    if (rc == DR_OK) {
-        /* Without values, one find checks existence and a second checks the filter. */
-        bool is_twice = !look.with_values && query != NULL;
-        rc = find_ids(&look, &ids, NULL, is_twice, err);
-        if (rc == DR_OK && is_twice) {
-            rc = find_ids(&look, &ids, query, false, err);
-        }
-    }
-    dr_free(look.named);
-    return rc;
+    DR_AUTO(free) void *named = dr_calloc(look.count, sizeof *look.named);
+    look.named = named;
+    DR_TRY(name_items(&look, &ids, err));
+    /* Without values, one find checks existence and a second checks the filter. */
+    bool is_twice = !look.with_values && query != NULL;
+    DR_TRY(find_ids(&look, &ids, NULL, is_twice, err));
+    return is_twice ? find_ids(&look, &ids, query, false, err) : DR_OK;
 }
 
 enum dr_code mongodb_look(struct mongodb_store *s, const struct dr_batch *batch, uint64_t from,

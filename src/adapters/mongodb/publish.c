@@ -29,6 +29,14 @@ static void close_place(struct place *p)
     *p = (struct place){0};
 }
 
+static enum dr_code parse_store_url(const char *store, struct mongodb_url *parts,
+                                    struct dr_err *err)
+{
+    DR_AUTO(secret) char *resolved = NULL;
+    DR_TRY(dr_named_resolve(store, &resolved, err));
+    return mongodb_url_parse(resolved != NULL ? resolved : store, parts, err);
+}
+
 static enum dr_code connect_place(struct mongodb_store *s, const char *store, struct place *p,
                                   struct dr_err *err)
 {
@@ -37,11 +45,7 @@ static enum dr_code connect_place(struct mongodb_store *s, const char *store, st
         p->client = s->client;
         return DR_OK;
     }
-    DR_AUTO(secret) char *resolved = NULL;
-    enum dr_code rc = dr_named_resolve(store, &resolved, err);
-    if (rc == DR_OK) {
-        rc = mongodb_url_parse(resolved != NULL ? resolved : store, &parts, err);
-    }
+    enum dr_code rc = parse_store_url(store, &parts, err);
     if (rc != DR_OK) {
         dr_wrap(err, "status_store");
         return rc;
@@ -136,7 +140,7 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
     DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     bson_t updates;
     bson_t wc;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     enum dr_code rc = DR_OK;
     BSON_APPEND_UTF8(&command, "update", p->collection);
     BSON_APPEND_ARRAY_BEGIN(&command, "updates", &updates);
@@ -158,10 +162,9 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
     }
     if (!is_ok || bson_has_field(&reply, "writeErrors") ||
         bson_has_field(&reply, "writeConcernError")) {
-        rc = mongodb_fail(s, &e, &reply, true, "write the status documents", err);
+        DR_TRY(mongodb_fail(s, &e, &reply, true, "write the status documents", err));
     }
-    bson_destroy(&reply);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_publish(void *impl, const char *spec, const char *state, struct dr_err *err)
@@ -212,25 +215,18 @@ enum dr_code mongodb_completed(struct mongodb_store *s, const char *spec, json_t
                                struct dr_err *err)
 {
     struct place p;
-    bson_error_t e;
     const bson_t *doc = NULL;
-    const bson_t *reply = NULL;
     DR_TRY(open_place(s, spec, &p, err));
     if (p.client == NULL) {
         return DR_OK;
     }
     DR_AUTO(bson) bson_t *query = BCON_NEW("status", BCON_UTF8("completed"));
-    mongoc_collection_t *c = mongoc_client_get_collection(p.client, p.database, p.collection);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(c, query, NULL, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(p.client, p.database, p.collection, query, NULL);
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && mongoc_cursor_next(cursor, &doc)) {
         rc = add_completed(doc, out, err);
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(s, &e, reply, false, "read the status documents", err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(c);
+    rc = mongodb_cursor_end(s, cursor, rc, "read the status documents", err);
     close_place(&p);
     return rc;
 }

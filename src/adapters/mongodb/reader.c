@@ -86,11 +86,7 @@ void mongodb_reader_unread(struct mongodb_reader *r)
 enum dr_code mongodb_reader_status(const struct mongodb_reader *r, const struct mongodb_store *s,
                                    struct dr_err *err)
 {
-    bson_error_t e;
-    const bson_t *reply = NULL;
-    return mongoc_cursor_error_document(r->cursor, &e, &reply)
-               ? mongodb_fail(s, &e, reply, false, s->coll.ns, err)
-               : DR_OK;
+    return mongodb_cursor_status(s, r->cursor, s->coll.ns, err);
 }
 
 static bool wants_more(const struct mongodb_reader *r)

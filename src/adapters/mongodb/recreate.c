@@ -177,30 +177,18 @@ static enum dr_code create_collection(struct recreation *r, const bson_t *comman
                                       struct dr_err *err)
 {
     struct dr_err why = {0};
-    bson_t *before = NULL, *after = NULL;
-    enum dr_code rc =
-        r->s->coll.is_there ? DR_OK : mongodb_run_command(r->s, r->s->coll.database, command, err);
-    if (rc != DR_OK) {
-        goto out;
+    DR_AUTO(bson) bson_t *before = NULL;
+    DR_AUTO(bson) bson_t *after = NULL;
+    if (!r->s->coll.is_there) {
+        DR_TRY(mongodb_run_command(r->s, r->s->coll.database, command, err));
     }
-    rc = read_options(r, &before, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(read_options(r, &before, err));
     if (!bson_has_field(before, "viewOn") && !bson_has_field(before, "timeseries")) {
-        rc = tolerate(add_options(r, command, before, &why), &why, err);
+        DR_TRY(tolerate(add_options(r, command, before, &why), &why, err));
     }
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = read_options(r, &after, err);
-    if (rc == DR_OK) {
-        compare(r, command, after, why.msg, report_option);
-    }
-out:
-    bson_destroy(before);
-    bson_destroy(after);
-    return rc;
+    DR_TRY(read_options(r, &after, err));
+    compare(r, command, after, why.msg, report_option);
+    return DR_OK;
 }
 
 /* ---- indexes ---- */
@@ -289,16 +277,13 @@ static enum dr_code shard_collection(struct recreation *r, const bson_t *command
     char key[REASON_BYTES / 4];
     struct dr_err why = {.msg = "it is sharded by another key"};
     bool is_empty = false;
-    enum dr_code rc = mongodb_is_empty(r->s, &is_empty, err);
+    DR_TRY(mongodb_is_empty(r->s, &is_empty, err));
     r->places_chunks = is_empty || r->s->coll.kind != MONGODB_SHARDED;
-    if (rc == DR_OK && r->s->coll.kind != MONGODB_SHARDED) {
-        rc = tolerate(mongodb_run_command(r->s, "admin", command, &why), &why, err);
+    if (r->s->coll.kind != MONGODB_SHARDED) {
+        DR_TRY(tolerate(mongodb_run_command(r->s, "admin", command, &why), &why, err));
     }
-    if (rc == DR_OK) {
-        rc = mongodb_coll_use(r->s, r->ns, err);
-    }
+    DR_TRY(mongodb_coll_use(r->s, r->ns, err));
     r->has_shard_key = has_shard_key(&r->s->coll, command);
-    DR_TRY(rc);
     if (!r->has_shard_key) {
         differ(r, "option", "shard key", "the collection could not be sharded by %s: %s",
                print_field(command, "key", key, sizeof key), why.msg);

@@ -140,8 +140,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
                                     struct dr_err *err)
 {
     const struct mongodb_coll *c = &r->s->coll;
-    const bson_t *found = NULL, *reply = NULL;
-    bson_error_t e;
+    const bson_t *found = NULL;
     uint32_t k = 0;
     if (!mongodb_restorer_has_picked(r)) {
         return DR_OK;
@@ -151,6 +150,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
         mongoc_client_get_collection(r->s->client, c->database, c->name);
     mongoc_cursor_t *cursor =
         mongoc_collection_aggregate(collection, MONGOC_QUERY_NONE, pipeline, NULL, NULL);
+    mongoc_collection_destroy(collection);
     for (; mongoc_cursor_next(cursor, &found); k++) { /* they come in the order they were sent */
         for (; k < r->count && !(r->is_picked[k] && has_id_of(r, k, found)); k++) {
             r->is_picked[k] = false;
@@ -159,12 +159,7 @@ enum dr_code mongodb_restorer_match(struct mongodb_restorer *r, const bson_t *fi
     for (; k < r->count; k++) {
         r->is_picked[k] = false;
     }
-    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mongodb_fail(r->s, &e, reply, false, c->ns, err)
-                          : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(collection);
-    return rc;
+    return mongodb_cursor_end(r->s, cursor, DR_OK, c->ns, err);
 }
 
 /* The server's own messages are not used, because they quote the document. */

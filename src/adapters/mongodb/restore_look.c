@@ -72,8 +72,7 @@ static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct s
                          struct dr_err *err)
 {
     const struct mongodb_coll *c = &r->s->coll;
-    const bson_t *doc = NULL, *reply = NULL;
-    bson_error_t e;
+    const bson_t *doc = NULL;
     int64_t limit = (int64_t)r->count * SPAN_SLACK;
     DR_AUTO(bson)
     bson_t *filter =
@@ -82,21 +81,14 @@ static enum dr_code scan(struct mongodb_restorer *r, const char *field, struct s
     bson_t *opts = BCON_NEW("limit", BCON_INT64(limit), "batchSize", BCON_INT64(limit),
                             "readConcern", "{", "level", "local", "}");
     mongodb_append_collation(c, opts);
-    mongoc_collection_t *collection =
-        mongoc_client_get_collection(r->s->client, c->database, c->name);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, filter, opts, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(r->s->client, c->database, c->name, filter, opts);
     while (mongoc_cursor_next(cursor, &doc)) {
         note_document(r, p, doc);
     }
     if (p->read == limit && p->found < r->count) { /* they lie scattered among other documents */
         r->s->scattered_epoch = c->epoch;
     }
-    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mongodb_fail(r->s, &e, reply, false, c->ns, err)
-                          : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(collection);
-    return rc;
+    return mongodb_cursor_end(r->s, cursor, DR_OK, c->ns, err);
 }
 
 static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)

@@ -260,25 +260,30 @@ static enum dr_code find_faults(const struct question *q, uint32_t from, uint32_
                                      q->r, from, !mongodb_is_true(q->index, "unique"), err);
 }
 
-static enum dr_code predict_index(struct mongodb_restorer *r, const bson_t *index,
-                                  struct dr_err *err)
+static enum dr_code predict_faults(struct mongodb_restorer *r, const bson_t *index,
+                                   struct dr_err *err)
 {
     bson_iter_t part;
-    enum dr_code rc = pick_indexed(r, index, err);
-    if (rc == DR_OK) {
-        rc = predict_arrays(r, index, err);
-    }
+    DR_TRY(pick_indexed(r, index, err));
+    DR_TRY(predict_arrays(r, index, err));
     bool has_key = mongodb_list(index, "key", &part);
-    while (rc == DR_OK && has_key && bson_iter_next(&part)) {
+    while (has_key && bson_iter_next(&part)) {
         const struct question q = {.r = r, .index = index, .geometry = bson_iter_key(&part)};
-        rc = is_of_type(&part, "2dsphere") ? find_faults(&q, 0, r->count, err) : DR_OK;
+        DR_TRY(is_of_type(&part, "2dsphere") ? find_faults(&q, 0, r->count, err) : DR_OK);
     }
     /* The lookup by _id has compared bytes, so it has missed ids that a collation calls equal. */
     bool is_collated_id =
         strcmp(mongodb_text(index, "name"), "_id_") == 0 && bson_has_field(index, "collation");
-    if (rc == DR_OK && (mongodb_is_true(index, "unique") || is_collated_id)) {
-        rc = find_faults(&(struct question){.r = r, .index = index}, 0, r->count, err);
+    if (mongodb_is_true(index, "unique") || is_collated_id) {
+        DR_TRY(find_faults(&(struct question){.r = r, .index = index}, 0, r->count, err));
     }
+    return DR_OK;
+}
+
+static enum dr_code predict_index(struct mongodb_restorer *r, const bson_t *index,
+                                  struct dr_err *err)
+{
+    enum dr_code rc = predict_faults(r, index, err);
     mongodb_restorer_sweep(r, false);
     return rc;
 }
@@ -287,13 +292,13 @@ enum dr_code mongodb_predict_refusals(struct mongodb_restorer *r, struct dr_err 
 {
     bson_iter_t it;
     bson_t index;
-    enum dr_code rc = predict_shard_key(r, err);
-    if (rc == DR_OK && r->count > 0) {
-        rc = predict_validator(r, err);
+    DR_TRY(predict_shard_key(r, err));
+    if (r->count > 0) {
+        DR_TRY(predict_validator(r, err));
     }
     (void)bson_iter_init(&it, r->indexes);
-    while (rc == DR_OK && r->count > 0 && mongodb_next_document(&it, &index)) {
+    while (r->count > 0 && mongodb_next_document(&it, &index)) {
         DR_TRY(predict_index(r, &index, err));
     }
-    return rc;
+    return DR_OK;
 }

@@ -150,9 +150,41 @@ static json_t *shown_query(const struct mongodb_scope *c)
     return shown;
 }
 
-static enum dr_code choose(struct selector *w, const char *name, bool is_named, struct dr_err *err)
+static enum dr_code add_collection(struct selector *w, const char *name, struct mongodb_scope *c,
+                                   struct dr_err *err)
 {
     char chunks[MONGODB_NS_BYTES];
+    if (json_object_set(w->facts, name, c->facts) != 0) {
+        return dr_fail_text(err);
+    }
+    DR_TRY(add_conditions(w, c, err));
+    if (c->is_left_out) {
+        return DR_OK;
+    }
+    if (json_object_size(c->query) == 0) {
+        return dr_fail(err, DR_REFUSED, "%s: the job has no condition", w->s->coll.ns);
+    }
+    if (json_object_set_new(c->facts, "where", shown_query(c)) != 0 ||
+        json_object_set(w->queries, name, c->query) != 0) {
+        return dr_fail_text(err);
+    }
+    enum dr_code rc = DR_OK;
+    if (json_object_get(w->job, "mask") != NULL) {
+        DR_TRY(mongodb_mask_scope(c, w->arena, err));
+    } else if (mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
+        json_t *query = NULL;
+        rc = mongodb_gridfs_choose(c, &query, err);
+        if (query != NULL &&
+            (json_object_set_new(w->queries, chunks, query) != 0 ||
+             json_object_set_new(w->facts, chunks, json_pack("{s:s}", "chunks_of", name)) != 0)) {
+            return dr_fail_text(err);
+        }
+    }
+    return rc;
+}
+
+static enum dr_code choose(struct selector *w, const char *name, bool is_named, struct dr_err *err)
+{
     struct mongodb_scope c = {.s = w->s,
                               .job = w->job,
                               .arena = w->arena,
@@ -161,32 +193,7 @@ static enum dr_code choose(struct selector *w, const char *name, bool is_named, 
                               .is_named = is_named,
                               .query = json_object(),
                               .facts = json_object()};
-    enum dr_code rc = json_object_set(w->facts, name, c.facts) != 0 ? dr_fail_text(err)
-                                                                    : add_conditions(w, &c, err);
-    if (rc != DR_OK || c.is_left_out) {
-        goto out;
-    }
-    if (json_object_size(c.query) == 0) {
-        rc = dr_fail(err, DR_REFUSED, "%s: the job has no condition", w->s->coll.ns);
-        goto out;
-    }
-    if (json_object_set_new(c.facts, "where", shown_query(&c)) != 0 ||
-        json_object_set(w->queries, name, c.query) != 0) {
-        rc = dr_fail_text(err);
-        goto out;
-    }
-    if (json_object_get(w->job, "mask") != NULL) {
-        rc = mongodb_mask_scope(&c, w->arena, err);
-    } else if (mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) && is_there(w, chunks)) {
-        json_t *query = NULL;
-        rc = mongodb_gridfs_choose(&c, &query, err);
-        if (query != NULL &&
-            (json_object_set_new(w->queries, chunks, query) != 0 ||
-             json_object_set_new(w->facts, chunks, json_pack("{s:s}", "chunks_of", name)) != 0)) {
-            rc = dr_fail_text(err);
-        }
-    }
-out:
+    enum dr_code rc = add_collection(w, name, &c, err);
     json_decref(c.query);
     json_decref(c.facts);
     return rc;
@@ -246,17 +253,15 @@ static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
 {
     DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     bson_iter_t it;
-    enum dr_code rc = mongodb_ask(w->s, "isMaster", &reply, err);
-    if (rc == DR_OK && bson_iter_init_find(&it, &reply, "localTime")) {
+    DR_TRY(mongodb_ask(w->s, "isMaster", &reply, err));
+    if (bson_iter_init_find(&it, &reply, "localTime")) {
         w->now_s = bson_iter_date_time(&it) / 1000;
     }
-    if (rc == DR_OK) {
-        rc = dr_age_of_job(w->job, w->arena, &w->age, err);
-    }
+    DR_TRY(dr_age_of_job(w->job, w->arena, &w->age, err));
     if (w->age != NULL) {
         dr_age_fix(w->age, dr_wall_now(), w->now_s * DR_SECOND_MS);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code list_names(struct selector *w, struct dr_err *err)

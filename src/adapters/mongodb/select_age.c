@@ -183,42 +183,32 @@ static enum dr_code add_tenants(struct mongodb_scope *c, enum dr_time_type type,
 {
     const struct dr_age *age = c->age;
     struct mongodb_sample sample;
-    struct mongodb_scope part = {0};
     bool can_match = false;
     DR_TRY(mongodb_sample_field(c->s, age->tenant, c->now_s, &sample, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_warn_of_spellings(c, &sample, err));
     DR_AUTO(json) json_t *all = json_array();
+    DR_AUTO(json)
     json_t *branches = json_pack("[{s:{s:[]}}]", age->tenant, "$in"); /* $or must not be empty */
-    for (size_t g = 0; rc == DR_OK && g < age->group_count; g++) {
+    for (size_t g = 0; g < age->group_count; g++) {
         DR_AUTO(json) json_t *values = json_array();
-        for (size_t i = 0; rc == DR_OK && i < age->group[g].count; i++) {
+        for (size_t i = 0; i < age->group[g].count; i++) {
             uint32_t fitting = 0;
             DR_AUTO(json)
             json_t *forms = mongodb_tenant_values(age->group[g].tenant[i], &sample, &fitting);
-            rc = json_array_extend(values, forms) == 0 && json_array_extend(all, forms) == 0
-                     ? DR_OK
-                     : dr_fail_text(err);
+            if (json_array_extend(values, forms) != 0 || json_array_extend(all, forms) != 0) {
+                return dr_fail_text(err);
+            }
             can_match = can_match || fitting > 0;
         }
         add_branch(age, type, age->group[g].span, "$in", values, &branches);
     }
     add_branch(age, type, age->span, "$nin", all, &branches);
-    part.query = json_pack("{s:o}", "$or", branches);
-    if (rc == DR_OK) {
-        rc = guard_tenants(c, &sample, can_match, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_scope_compare(&part, age->tenant, json_object(), err);
-    }
-    if (rc == DR_OK) {
-        c->unshown = part.query;
-        rc = mongodb_scope_require(c, json_incref(part.query), err);
-    }
-    json_decref(part.query);
-    return rc;
+    DR_TRY(guard_tenants(c, &sample, can_match, err));
+    DR_AUTO(json) json_t *query = json_pack("{s:O}", "$or", branches);
+    struct mongodb_scope part = {.query = query};
+    DR_TRY(mongodb_scope_compare(&part, age->tenant, json_object(), err));
+    c->unshown = query;
+    return mongodb_scope_require(c, json_incref(query), err);
 }
 
 /* Dates and seconds keep the lower ends that they had before other stores had ages. */

@@ -95,14 +95,12 @@ static enum dr_code correct_counts(struct mongodb_store *s, struct dr_age *age, 
                                    struct dr_err *err)
 {
     uint64_t all = 0;
-    enum dr_code rc = c->rows_held == 0 ? DR_OK : count_outranked(s, age, facts, query, &all, err);
-    if (rc == DR_OK) {
-        rc = count_outranked(s, age, facts, unheld, &use->matched, err);
-    }
+    DR_TRY(c->rows_held == 0 ? DR_OK : count_outranked(s, age, facts, query, &all, err));
+    DR_TRY(count_outranked(s, age, facts, unheld, &use->matched, err));
     c->rows_held = all > use->matched ? all - use->matched : 0;
     c->is_counted = true;
     use->sampled = 0;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *selection,
@@ -121,13 +119,13 @@ enum dr_code mongodb_selection_measure(struct mongodb_store *s, const json_t *se
     }
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
     DR_AUTO(bson) bson_t *unheld = bson_copy(query);
-    enum dr_code rc = mongodb_legal_narrow(s, s->coll.ns, &unheld, err);
-    if (rc == DR_OK && age->newest.count > 0) {
-        rc = correct_counts(s, age, facts, query, unheld, use, c, err);
-    } else if (rc == DR_OK && use->matched > 0 && (use->has_index || may_scan)) {
+    DR_TRY(mongodb_legal_narrow(s, s->coll.ns, &unheld, err));
+    if (age->newest.count > 0) {
+        DR_TRY(correct_counts(s, age, facts, query, unheld, use, c, err));
+    } else if (use->matched > 0 && (use->has_index || may_scan)) {
         find_oldest(s, age, dr_json_get_integer(facts, "type"), unheld);
     }
     json_t *found = json_pack("{s:I, s:I}", "oldest_ms", (json_int_t)age->oldest_overdue,
                               "overdue_s", (json_int_t)age->overdue_s);
-    return json_object_update_new(facts, found) != 0 && rc == DR_OK ? dr_fail_text(err) : rc;
+    return json_object_update_new(facts, found) != 0 ? dr_fail_text(err) : DR_OK;
 }

@@ -126,24 +126,16 @@ static void note_document(struct mongodb_series *t, const bson_t *doc)
 enum dr_code mongodb_series_look(struct mongodb_series *t, struct dr_err *err)
 {
     const struct mongodb_coll *c = &t->s->coll;
-    const bson_t *doc = NULL, *reply = NULL;
-    bson_error_t e;
+    const bson_t *doc = NULL;
     DR_AUTO(bson) bson_t *opts = BCON_NEW("readConcern", "{", "level", "local", "}");
     mongodb_series_append_collation(t, opts);
     forget_found(t);
-    mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
-    mongoc_collection_t *series = mongoc_client_get_collection(t->s->client, c->database, c->name);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(series, t->query, opts, primary);
+    mongoc_cursor_t *cursor =
+        mongodb_find_on_primary(t->s->client, c->database, c->name, t->query, opts);
     while (mongoc_cursor_next(cursor, &doc)) {
         note_document(t, doc);
     }
-    enum dr_code rc = mongoc_cursor_error_document(cursor, &e, &reply)
-                          ? mongodb_fail(t->s, &e, reply, false, c->ns, err)
-                          : DR_OK;
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(series);
-    mongoc_read_prefs_destroy(primary);
-    return rc;
+    return mongodb_cursor_end(t->s, cursor, DR_OK, c->ns, err);
 }
 
 /* Appends {field: {op: [...]}}, unless an item lacks the part or a list would not take it
@@ -287,22 +279,19 @@ static void number_copies(struct mongodb_series *t, struct dr_batch *batch)
 enum dr_code mongodb_series_name(struct mongodb_store *s, struct dr_batch *batch, bool keeps_values,
                                  struct dr_err *err)
 {
-    struct mongodb_series *t = NULL;
-    enum dr_code rc = mongodb_series_create(s, batch, &t, err);
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_TRY(mongodb_series_create(s, batch, &t, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
         set_key(t, batch, i, 1);
     }
-    for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mongodb_series_open(t, from, err);
-        if (rc == DR_OK) {
-            number_copies(t, batch);
-        }
+    for (uint64_t from = 0; from < batch->count; from += t->count) {
+        DR_TRY(mongodb_series_open(t, from, err));
+        number_copies(t, batch);
     }
     for (uint64_t i = 0; !keeps_values && i < batch->count; i++) {
         batch->bytes -= batch->item[i].value_len;
         batch->item[i].value = NULL;
         batch->item[i].value_len = 0;
     }
-    mongodb_series_destroy(t);
-    return rc;
+    return DR_OK;
 }

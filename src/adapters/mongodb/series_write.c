@@ -104,15 +104,13 @@ static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, stru
 {
     bool was_there[MONGODB_SERIES_ITEMS] = {false};
     uint64_t present = 0, before = *erased;
-    enum dr_code rc = DR_OK;
     for (uint32_t k = 0; k < t->count; k++) {
         was_there[k] = is_there(&t->item[k]);
         present += was_there[k];
-        if (rc == DR_OK && was_there[k] && t->other_fields != NULL) {
-            rc = delete_one(t, t->item[k].found, erased, err);
+        if (was_there[k] && t->other_fields != NULL) {
+            DR_TRY(delete_one(t, t->item[k].found, erased, err));
         }
     }
-    DR_TRY(rc);
     if (present > 0 && t->other_fields == NULL) {
         DR_TRY(send_delete(t, t->query, 0, erased, err));
     }
@@ -134,27 +132,30 @@ static enum dr_code erase_slice(struct mongodb_series *t, uint64_t *erased, stru
     return DR_OK;
 }
 
+static enum dr_code erase_slices(struct mongodb_store *s, const struct dr_range *range,
+                                 const struct dr_batch *batch, struct dr_tally *sum,
+                                 uint64_t *erased, struct dr_err *err)
+{
+    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_TRY(use_series(s, range, err));
+    if (!s->coll.is_there || s->coll.epoch != range->epoch) {
+        return dr_fail(err, DR_STALE, "%s has changed; nothing was erased", range->collection);
+    }
+    DR_TRY(mongodb_series_create(s, batch, &t, err));
+    for (uint64_t from = 0; from < batch->count; from += t->count) {
+        DR_TRY(mongodb_series_open(t, from, err));
+        DR_TRY(erase_slice(t, erased, sum, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code mongodb_series_erase(struct mongodb_store *s, const struct dr_range *range,
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    struct mongodb_series *t = NULL;
     struct dr_tally sum = {0};
     uint64_t erased = 0;
-    enum dr_code rc = use_series(s, range, err);
-    if (rc == DR_OK && (!s->coll.is_there || s->coll.epoch != range->epoch)) {
-        rc = dr_fail(err, DR_STALE, "%s has changed; nothing was erased", range->collection);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_series_create(s, batch, &t, err);
-    }
-    for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mongodb_series_open(t, from, err);
-        if (rc == DR_OK) {
-            rc = erase_slice(t, &erased, &sum, err);
-        }
-    }
-    mongodb_series_destroy(t);
+    enum dr_code rc = erase_slices(s, range, batch, &sum, &erased, err);
     if (rc != DR_OK) {
         return mongodb_fail_partly(rc, erased, err);
     }
@@ -166,27 +167,24 @@ enum dr_code mongodb_series_probe(struct mongodb_store *s, const struct dr_range
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    struct mongodb_series *t = NULL;
-    enum dr_code rc = use_series(s, range, err);
-    if (rc == DR_OK && s->coll.kind != MONGODB_TIMESERIES) {
+    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_TRY(use_series(s, range, err));
+    if (s->coll.kind != MONGODB_TIMESERIES) {
         tally->absent = batch->count;
         return DR_OK;
     }
-    if (rc == DR_OK && batch->item[0].value != NULL) {
-        rc = mongodb_confirm_writes(s, err);
+    if (batch->item[0].value != NULL) {
+        DR_TRY(mongodb_confirm_writes(s, err));
     }
-    if (rc == DR_OK) {
-        rc = mongodb_series_create(s, batch, &t, err);
-    }
-    for (uint64_t from = 0; rc == DR_OK && from < batch->count; from += t->count) {
-        rc = mongodb_series_open(t, from, err);
-        for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
+    DR_TRY(mongodb_series_create(s, batch, &t, err));
+    for (uint64_t from = 0; from < batch->count; from += t->count) {
+        DR_TRY(mongodb_series_open(t, from, err));
+        for (uint32_t k = 0; k < t->count; k++) {
             batch->item[t->item[k].at].has_stayed = is_there(&t->item[k]);
             *(is_there(&t->item[k]) ? &tally->same : &tally->absent) += 1;
         }
     }
-    mongodb_series_destroy(t);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- restoring ---- */
@@ -226,16 +224,17 @@ static enum dr_code restore_slice(struct mongodb_restorer *r, struct mongodb_ser
                                   struct dr_err *err)
 {
     bool is_sent[MONGODB_SERIES_ITEMS] = {false};
-    bson_t documents = BSON_INITIALIZER, doc;
-    enum dr_code rc = DR_OK;
-    for (uint32_t k = 0, n = 0, copies = 0; rc == DR_OK && k < t->count; k++) {
+    DR_AUTO(document) bson_t documents = BSON_INITIALIZER;
+    bson_t doc;
+    for (uint32_t k = 0, n = 0, copies = 0; k < t->count; k++) {
         const struct mongodb_measurement *m = &t->item[k];
         const char *why_not = is_there(m) ? NULL : find_obstacle(t, m, &doc);
         copies = k > 0 && memcmp(m->hash, m[-1].hash, sizeof m->hash) == 0 ? copies : m->copies;
         r->tally.same += is_there(m);
         is_sent[k] = !is_there(m) && why_not == NULL;
-        rc = why_not == NULL ? DR_OK
-                             : mongodb_restorer_reject(r, m->at, DR_REJECT_REFUSED, why_not, err);
+        if (why_not != NULL) {
+            DR_TRY(mongodb_restorer_reject(r, m->at, DR_REJECT_REFUSED, why_not, err));
+        }
         for (; is_sent[k] && copies < m->copy; copies++) {
             char digits[16];
             const char *name = NULL;
@@ -243,35 +242,29 @@ static enum dr_code restore_slice(struct mongodb_restorer *r, struct mongodb_ser
             BSON_APPEND_DOCUMENT(&documents, name, &doc);
         }
     }
-    if (rc == DR_OK && !r->is_dry && !bson_empty(&documents)) {
-        rc = insert(t, &documents, err);
-        if (rc == DR_OK) {
-            rc = mongodb_series_look(t, err);
-        }
+    if (!r->is_dry && !bson_empty(&documents)) {
+        DR_TRY(insert(t, &documents, err));
+        DR_TRY(mongodb_series_look(t, err));
     }
-    for (uint32_t k = 0; rc == DR_OK && k < t->count; k++) {
+    for (uint32_t k = 0; k < t->count; k++) {
         if (is_sent[k] && (r->is_dry || is_there(&t->item[k]))) {
             r->tally.restored++;
         } else if (is_sent[k]) {
-            rc = mongodb_restorer_reject(
+            DR_TRY(mongodb_restorer_reject(
                 r, t->item[k].at, DR_REJECT_ALTERED,
-                "it was inserted, but changed or deleted before it could be read back", err);
+                "it was inserted, but changed or deleted before it could be read back", err));
         }
     }
-    bson_destroy(&documents);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_series_restore(struct mongodb_restorer *r, struct dr_err *err)
 {
-    struct mongodb_series *t = NULL;
-    enum dr_code rc = mongodb_series_create(r->s, r->batch, &t, err);
-    for (uint64_t from = 0; rc == DR_OK && from < r->batch->count; from += t->count) {
-        rc = mongodb_series_open(t, from, err);
-        if (rc == DR_OK) {
-            rc = restore_slice(r, t, err);
-        }
+    DR_AUTO(series) struct mongodb_series *t = NULL;
+    DR_TRY(mongodb_series_create(r->s, r->batch, &t, err));
+    for (uint64_t from = 0; from < r->batch->count; from += t->count) {
+        DR_TRY(mongodb_series_open(t, from, err));
+        DR_TRY(restore_slice(r, t, err));
     }
-    mongodb_series_destroy(t);
-    return rc;
+    return DR_OK;
 }

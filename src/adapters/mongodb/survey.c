@@ -85,9 +85,7 @@ static int compare_listed(const void *a, const void *b)
 
 static enum dr_code list_collections(struct work *w, struct dr_err *err)
 {
-    bson_error_t e;
     const bson_t *entry = NULL;
-    const bson_t *reply = NULL;
     bool is_any = false;
     enum dr_code rc = DR_OK;
     mongoc_database_t *d = mongoc_client_get_database(w->s->client, w->survey->database);
@@ -98,23 +96,21 @@ static enum dr_code list_collections(struct work *w, struct dr_err *err)
             rc = add_listed(w, entry, err);
         }
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(w->s, &e, reply, false, "list collections", err);
-    } else if (rc == DR_OK && !is_any && w->selection == NULL) {
-        rc =
-            dr_fail(err, DR_NOT_FOUND, "mongodb: there is no database %s, or it has no collections",
-                    w->survey->database);
-    }
-    mongoc_cursor_destroy(cursor);
+    rc = mongodb_cursor_end(w->s, cursor, rc, "list collections", err);
     mongoc_database_destroy(d);
+    DR_TRY(rc);
+    if (!is_any && w->selection == NULL) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "mongodb: there is no database %s, or it has no collections",
+                       w->survey->database);
+    }
     if (w->listed_count > 0) {
         qsort(w->listed, w->listed_count, sizeof *w->listed, compare_listed);
     }
-    return rc;
+    return DR_OK;
 }
 
-static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct dr_index *to,
-                               struct dr_err *err)
+static void fill_index(const bson_t *index, struct dr_arena *a, struct dr_index *to)
 {
     bson_t key;
     bson_iter_t it;
@@ -126,17 +122,13 @@ static enum dr_code fill_index(const bson_t *index, struct dr_arena *a, struct d
                      mongodb_is_true(index, "sparse") || mongodb_is_true(index, "hidden") ||
                      bson_has_field(index, "collation");
     if (!mongodb_document(index, "key", &key) || !bson_iter_init(&it, &key)) {
-        return DR_OK;
+        return;
     }
     while (bson_iter_next(&it) && to->field_count < DR_KEY_PARTS_MAX) {
         to->is_partial = to->is_partial || !BSON_ITER_HOLDS_NUMBER(&it) ||
                          strstr(bson_iter_key(&it), "$**") != NULL;
-        to->field[to->field_count] = dr_arena_strdup(a, bson_iter_key(&it));
-        if (to->field[to->field_count++] == NULL) {
-            return dr_fail_nomem(err);
-        }
+        to->field[to->field_count++] = dr_arena_strdup(a, bson_iter_key(&it));
     }
-    return DR_OK;
 }
 
 /* To a neutral filter, an index that holds all of its matches is as good as a complete one. */
@@ -146,21 +138,20 @@ static enum dr_code fill_indexes(struct work *w, const bson_t *indexes, struct d
     struct dr_arena *a = w->survey->arena;
     bson_iter_t it;
     bson_t index;
-    enum dr_code rc = DR_OK;
     uint32_t count = bson_count_keys(indexes);
     struct dr_index *list = dr_arena_alloc(a, (count + 1) * sizeof *list);
     (void)bson_iter_init(&it, indexes);
-    while (rc == DR_OK && mongodb_next_document(&it, &index)) {
+    while (mongodb_next_document(&it, &index)) {
         struct dr_index *x = &list[to->index_count++];
         bool serves = false;
-        rc = fill_index(&index, a, x, err);
-        if (rc == DR_OK && x->is_partial && w->neutral != NULL) {
-            rc = mongodb_index_narrows(w->s, w->query, &index, &serves, err);
+        fill_index(&index, a, x);
+        if (x->is_partial && w->neutral != NULL) {
+            DR_TRY(mongodb_index_narrows(w->s, w->query, &index, &serves, err));
             x->is_partial = !serves;
         }
     }
     to->index = list;
-    return rc;
+    return DR_OK;
 }
 
 static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
@@ -359,29 +350,27 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
     struct dr_err own = {0};
     bool has_collation =
         mongodb_document(listed, "options", &options) && bson_has_field(&options, "collation");
-    enum dr_code rc = read_stats(w, &to->rows_total, &to->bytes_total, &own);
-    if (rc != DR_OK) { /* the job can run without a total */
-        add_warning(warning, own.msg);
-        rc = DR_OK;
+    if (read_stats(w, &to->rows_total, &to->bytes_total, &own) != DR_OK) {
+        add_warning(warning, own.msg); /* the job can run without a total */
     }
     if (w->query != NULL || w->selection != NULL) {
-        rc = fit_query(w, to, err);
+        DR_TRY(fit_query(w, to, err));
     }
-    if (rc == DR_OK && w->s->coll.kind == MONGODB_TIMESERIES) {
-        rc = mongodb_series_count(w->s, w->query, to, use, err);
-    } else if (rc == DR_OK && w->query != NULL) {
+    if (w->s->coll.kind == MONGODB_TIMESERIES) {
+        DR_TRY(mongodb_series_count(w->s, w->query, to, use, err));
+    } else if (w->query != NULL) {
         const struct mongodb_count_wish wish = {.query = w->query,
                                                 .indexes = indexes,
                                                 .has_collation = has_collation,
                                                 .may_scan = w->may_scan,
                                                 .total = to->rows_total};
-        rc = mongodb_use_choose(w->s, &wish, use, err);
+        DR_TRY(mongodb_use_choose(w->s, &wish, use, err));
         to->is_counted = use->sampled == 0;
-        if (rc == DR_OK && to->is_counted) {
-            rc = mongodb_check_total(w->s, use->matched, &to->rows_total, err);
+        if (to->is_counted) {
+            DR_TRY(mongodb_check_total(w->s, use->matched, &to->rows_total, err));
         }
         warn_of_estimate(use, warning);
-        rc = rc != DR_OK ? rc : mongodb_warn_of_missing(w->s, &wish, warning, err);
+        DR_TRY(mongodb_warn_of_missing(w->s, &wish, warning, err));
     }
     if (use->depends_on_collation) {
         to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
@@ -389,22 +378,18 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                            "collation; list each spelling with $in or $nin, or use $regex";
     }
     const struct mongodb_use *chosen = w->query == NULL ? NULL : use;
-    if (rc == DR_OK) {
-        rc = mongodb_legal_survey(w->s, w->query, to, err);
-        use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
+    DR_TRY(mongodb_legal_survey(w->s, w->query, to, err));
+    use->matched -= to->rows_held < use->matched ? to->rows_held : use->matched;
+    if (w->selection != NULL) {
+        DR_TRY(mongodb_selection_measure(w->s, w->selection, w->survey->arena, w->query,
+                                         w->may_scan, use, to, err));
     }
-    if (rc == DR_OK && w->selection != NULL) {
-        rc = mongodb_selection_measure(w->s, w->selection, w->survey->arena, w->query, w->may_scan,
-                                       use, to, err);
-    }
-    if (rc == DR_OK) {
-        rc = w->s->coll.kind == MONGODB_SHARDED
-                 ? fill_sharded(w, chosen, has_collation, to, warning, err)
-                 : fill_unsharded(w, chosen, to, err);
-    }
+    DR_TRY(w->s->coll.kind == MONGODB_SHARDED
+               ? fill_sharded(w, chosen, has_collation, to, warning, err)
+               : fill_unsharded(w, chosen, to, err));
     to->rows_matched = chosen == NULL ? to->rows_total : chosen->matched;
     to->rows_total = to->rows_total < to->rows_matched ? to->rows_matched : to->rows_total;
-    return rc;
+    return DR_OK;
 }
 
 static const char *find_ttl_index(const bson_t *indexes)
@@ -482,32 +467,25 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
                      mongodb_dialect(s)->deletes_from_time_series;
     bool has_documents = is_series || s->coll.kind == MONGODB_PLAIN ||
                          s->coll.kind == MONGODB_SHARDED || s->coll.kind == MONGODB_CAPPED;
-    enum dr_code rc = DR_OK;
     *to = (struct dr_collection){.epoch = s->coll.epoch,
                                  .is_view = s->coll.kind == MONGODB_VIEW ||
                                             (s->coll.kind == MONGODB_TIMESERIES && !is_series),
                                  .is_system = s->coll.kind == MONGODB_SYSTEM};
     to->name = dr_arena_strdup(a, s->coll.ns);
     if (has_documents) {
-        rc = fill_contents(w, listed, &indexes, &use, to, &warning, err);
+        DR_TRY(fill_contents(w, listed, &indexes, &use, to, &warning, err));
     }
     const char *not_why = is_series ? NULL : why_not(s, &indexes);
-    if (rc == DR_OK) {
-        rc = add_extra(w, s->coll.name, not_why, has_documents && w->query != NULL ? &use : NULL,
-                       err);
-    }
-    if (rc == DR_OK && has_documents) {
-        rc = add_remains(w, &indexes, err);
+    DR_TRY(
+        add_extra(w, s->coll.name, not_why, has_documents && w->query != NULL ? &use : NULL, err));
+    if (has_documents) {
+        DR_TRY(add_remains(w, &indexes, err));
     }
     if (s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
         add_warning(&warning, not_why);
     }
-    DR_TRY(rc);
     if (warning.len > 0) {
         to->warning = dr_arena_strdup(a, dr_str_text(&warning));
-    }
-    if (warning.len > 0 && to->warning == NULL) {
-        return dr_fail_nomem(err);
     }
     return DR_OK;
 }
@@ -644,21 +622,23 @@ static enum dr_code finish_extra(struct work *w, json_t *balancer, struct dr_err
     return w->survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
-static enum dr_code run_survey(struct work *w, struct dr_err *err)
+static enum dr_code run_stages(struct work *w, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct work *, struct dr_err *) = {
         fill_nodes, list_collections, survey_all, check_concerns};
     DR_AUTO(json) json_t *balancer = NULL;
+    DR_TRY(read_balancer(w, &balancer, err));
+    for (size_t i = 0; i < sizeof stages / sizeof stages[0]; i++) {
+        DR_TRY(stages[i](w, err));
+    }
+    return finish_extra(w, balancer, err);
+}
+
+static enum dr_code run_survey(struct work *w, struct dr_err *err)
+{
     w->s->is_planning = true;
-    dr_str_init(&w->unreadable);
     w->collections = json_object();
-    enum dr_code rc = read_balancer(w, &balancer, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof stages / sizeof stages[0]; i++) {
-        rc = stages[i](w, err);
-    }
-    if (rc == DR_OK) {
-        rc = finish_extra(w, balancer, err);
-    }
+    enum dr_code rc = run_stages(w, err);
     for (uint32_t i = 0; i < w->listed_count; i++) {
         bson_destroy(w->listed[i].doc);
     }
@@ -695,30 +675,25 @@ enum dr_code mongodb_survey_spec(void *impl, const char *spec, struct dr_survey 
     const struct dr_range whole = {.spec = spec};
     DR_AUTO(json) json_t *job = NULL;
     DR_AUTO(json) json_t *completed = json_object();
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    if (rc == DR_OK) {
-        const char *database = dr_json_get_text(job, "database");
-        survey->database = database == NULL ? NULL : dr_arena_strdup(survey->arena, database);
-        w.native = json_object_get(job, "filter");
-        w.only = json_object_get(job, "collections");
-        w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
-        w.insists_on_sizes = dr_json_get_flag(job, "chunk_sizes");
-        w.may_drop = dr_json_get_flag(job, "drop_when_empty");
-        w.may_scan = dr_json_get_flag(job, "allow_scan") || dr_json_get_flag(job, "temp_index");
-        w.is_undoable = !dr_json_get_flag(job, "irreversible");
-        w.takes_series = mongodb_is_purge(job) || dr_json_get_flag(job, "time_series");
-        w.completed = completed;
-        rc = database == NULL           ? dr_fail(err, DR_INPUT, "job: no database is named")
-             : survey->database == NULL ? dr_fail_nomem(err)
-             : mongodb_is_purge(job) ? mongodb_select(impl, job, survey->arena, &w.selection, err)
-                                     : mongodb_filter_use(impl, &whole, &w.query, err);
+    DR_AUTO(json) json_t *selection = NULL;
+    DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
+    const char *database = dr_json_get_text(job, "database");
+    if (database == NULL) {
+        return dr_fail(err, DR_INPUT, "job: no database is named");
     }
-    if (rc == DR_OK) {
-        rc = mongodb_completed(w.s, spec, completed, err);
-    }
-    if (rc == DR_OK) {
-        rc = run_survey(&w, err);
-    }
-    json_decref(w.selection);
-    return rc;
+    survey->database = dr_arena_strdup(survey->arena, database);
+    w.native = json_object_get(job, "filter");
+    w.only = json_object_get(job, "collections");
+    w.wants_sizes = !json_is_false(json_object_get(job, "chunk_sizes"));
+    w.insists_on_sizes = dr_json_get_flag(job, "chunk_sizes");
+    w.may_drop = dr_json_get_flag(job, "drop_when_empty");
+    w.may_scan = dr_json_get_flag(job, "allow_scan") || dr_json_get_flag(job, "temp_index");
+    w.is_undoable = !dr_json_get_flag(job, "irreversible");
+    w.takes_series = mongodb_is_purge(job) || dr_json_get_flag(job, "time_series");
+    w.completed = completed;
+    DR_TRY(mongodb_is_purge(job) ? mongodb_select(impl, job, survey->arena, &selection, err)
+                                 : mongodb_filter_use(impl, &whole, &w.query, err));
+    w.selection = selection;
+    DR_TRY(mongodb_completed(w.s, spec, completed, err));
+    return run_survey(&w, err);
 }

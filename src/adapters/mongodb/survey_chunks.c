@@ -68,13 +68,11 @@ static enum dr_code take_chunk(void *arg, const bson_t *doc, struct dr_err *err)
         !mongodb_document(doc, "max", &max)) {
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk without shard or bounds", c->ns);
     }
-    enum dr_code rc = mongodb_bound_from(&min, c, t->a, &to->from, err);
-    if (rc == DR_OK) {
-        rc = mongodb_bound_from(&max, c, t->a, &to->upto, err);
-    }
+    DR_TRY(mongodb_bound_from(&min, c, t->a, &to->from, err));
+    DR_TRY(mongodb_bound_from(&max, c, t->a, &to->upto, err));
     t->jumbo += mongodb_is_true(doc, "jumbo") ? 1 : 0;
     t->count++;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code fail_large(struct dr_err *err)
@@ -87,9 +85,9 @@ static enum dr_code fail_large(struct dr_err *err)
 static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_err *err)
 {
     const struct mongodb_coll *c = &t->s->coll;
-    bson_t command = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t command = BSON_INITIALIZER;
     bson_t bound;
-    bson_t reply;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     double rows = 0;
     double bytes = 0;
     if (!t->wish->is_patient && t->keys >= ALL_KEYS_MAX) {
@@ -108,25 +106,21 @@ static enum dr_code ask_size(struct table *t, struct dr_chunk *chunk, struct dr_
         BSON_APPEND_INT64(&command, "maxObjects", KEYS_MAX);
     }
     if (!is_ok) {
-        bson_destroy(&command);
         return dr_fail(err, DR_CORRUPT, "mongodb: %s: a chunk's bound cannot be read", c->ns);
     }
-    enum dr_code rc =
-        mongodb_run(t->s, c->database, &command, false, false, &reply, "dataSize", err);
-    bool has_rows = rc == DR_OK && mongodb_number(&reply, "numObjects", &rows) && rows >= 0;
-    t->keys += has_rows ? (uint64_t)rows : 0;
-    if (has_rows && !t->wish->is_patient && rows >= KEYS_MAX) {
-        rc = fail_large(err);
-    } else if (has_rows) {
-        chunk->rows = (uint64_t)rows;
-        chunk->is_rows_known = true;
-        chunk->bytes = mongodb_number(&reply, "size", &bytes) && bytes > 0 ? (uint64_t)bytes : 0;
-    } else if (rc == DR_OK) {
-        rc = dr_fail(err, DR_CORRUPT, "dataSize answers without numObjects");
+    DR_TRY(mongodb_run(t->s, c->database, &command, false, false, &reply, "dataSize", err));
+    const bool has_rows = mongodb_number(&reply, "numObjects", &rows) && rows >= 0;
+    if (!has_rows) {
+        return dr_fail(err, DR_CORRUPT, "dataSize answers without numObjects");
     }
-    bson_destroy(&command);
-    bson_destroy(&reply);
-    return rc;
+    t->keys += (uint64_t)rows;
+    if (!t->wish->is_patient && rows >= KEYS_MAX) {
+        return fail_large(err);
+    }
+    chunk->rows = (uint64_t)rows;
+    chunk->is_rows_known = true;
+    chunk->bytes = mongodb_number(&reply, "size", &bytes) && bytes > 0 ? (uint64_t)bytes : 0;
+    return DR_OK;
 }
 
 static enum dr_code ask_sizes(struct table *t, struct dr_err *err)
@@ -164,23 +158,28 @@ static void warn(const struct table *t, struct dr_str *warning)
     }
 }
 
+static enum dr_code read_chunks(struct table *t, struct dr_collection *to, struct dr_str *warning,
+                                struct dr_err *err)
+{
+    static const struct dr_bound open = {0};
+    DR_TRY(mongodb_chunks(t->s, &open, &open, take_chunk, t, err));
+    if (t->wish->wants_sizes) {
+        DR_TRY(ask_sizes(t, err));
+    }
+    if (t->count > 0) {
+        to->chunk = dr_arena_memdup(t->a, t->chunk, t->count * sizeof *t->chunk);
+        to->chunk_count = t->count;
+    }
+    warn(t, warning);
+    return DR_OK;
+}
+
 enum dr_code mongodb_survey_chunks(struct mongodb_store *s, const struct mongodb_chunk_wish *wish,
                                    struct dr_arena *a, struct dr_collection *to,
                                    struct dr_str *warning, struct dr_err *err)
 {
-    static const struct dr_bound open = {0};
     struct table t = {.s = s, .wish = wish, .a = a};
-    enum dr_code rc = mongodb_chunks(s, &open, &open, take_chunk, &t, err);
-    if (rc == DR_OK && wish->wants_sizes) {
-        rc = ask_sizes(&t, err);
-    }
-    if (rc == DR_OK && t.count > 0) {
-        to->chunk = dr_arena_memdup(a, t.chunk, t.count * sizeof *t.chunk);
-        to->chunk_count = t.count;
-    }
-    if (rc == DR_OK) {
-        warn(&t, warning);
-    }
+    enum dr_code rc = read_chunks(&t, to, warning, err);
     dr_free(t.chunk);
     return rc;
 }

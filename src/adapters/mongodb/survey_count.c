@@ -198,12 +198,10 @@ static enum dr_code count_both_ways(struct mongodb_store *s, const bson_t *query
                                     struct mongodb_use *out, struct dr_err *err)
 {
     uint64_t walked = 0;
-    enum dr_code rc = count_among(s, bson_new(), query, false, &out->matched, err);
-    if (rc == DR_OK) {
-        rc = count_among(s, bson_new(), query, true, &walked, err);
-    }
+    DR_TRY(count_among(s, bson_new(), query, false, &out->matched, err));
+    DR_TRY(count_among(s, bson_new(), query, true, &walked, err));
     out->depends_on_collation = walked != out->matched;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_count_matches(struct mongodb_store *s, const struct mongodb_count_wish *wish,

@@ -191,8 +191,7 @@ static bool holds_hash(const struct chunk_ends *c, int64_t hash)
     DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
     BSON_APPEND_INT64(&doc, "h", hash);
-    bool is_in = bson_iter_init_find(&it, &doc, "h") && touches_point(c, &it);
-    return is_in;
+    return bson_iter_init_find(&it, &doc, "h") && touches_point(c, &it);
 }
 
 /* A double equals a decimal of the same value, and decimals are rounded where doubles are cut. */
@@ -207,8 +206,7 @@ static bool holds_hashed(const struct chunk_ends *c, const bson_iter_t *v)
     DR_AUTO(document) bson_t doc = BSON_INITIALIZER;
     bson_iter_t it;
     BSON_APPEND_DOUBLE(&doc, "r", rint(bson_iter_double(v)));
-    bool is_in = bson_iter_init_find(&it, &doc, "r") && holds_hash(c, mongodb_hash(&it));
-    return is_in;
+    return bson_iter_init_find(&it, &doc, "r") && holds_hash(c, mongodb_hash(&it));
 }
 
 static bool holds_value(const struct chunk_ends *c, const bson_iter_t *v)

@@ -82,7 +82,7 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
     bson_t collation;
     DR_AUTO(bson) bson_t *enable = BCON_NEW("enableSharding", BCON_UTF8(c->database));
     DR_AUTO(document) bson_t command = BSON_INITIALIZER;
-    enum dr_code rc = add_line(to, "admin", enable, err);
+    DR_TRY(add_line(to, "admin", enable, err));
     BSON_APPEND_UTF8(&command, "shardCollection", c->ns);
     BSON_APPEND_DOCUMENT(&command, "key", c->pattern);
     if (is_unique) {
@@ -95,7 +95,6 @@ static enum dr_code add_sharding(struct dr_str *to, const struct mongodb_coll *c
         BSON_APPEND_UTF8(&simple, "locale", "simple");
         bson_append_document_end(&command, &simple);
     }
-    DR_TRY(rc);
     return add_line(to, "admin", &command, err);
 }
 
@@ -157,21 +156,15 @@ static enum dr_code add_layout(struct dr_str *to, struct mongodb_store *s, struc
 {
     static const struct dr_bound open = {0};
     struct layout_text t = {.ns = s->coll.ns, .to = to};
-    const bson_t *zone = NULL, *reply = NULL;
-    bson_error_t e;
-    enum dr_code rc = mongodb_chunks(s, &open, &open, add_chunk, &t, err);
+    const bson_t *zone = NULL;
+    DR_TRY(mongodb_chunks(s, &open, &open, add_chunk, &t, err));
+    enum dr_code rc = DR_OK;
     DR_AUTO(bson) bson_t *query = BCON_NEW("ns", BCON_UTF8(t.ns));
-    mongoc_collection_t *tags = mongoc_client_get_collection(s->config, s->config_db, "tags");
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(tags, query, NULL, NULL);
+    mongoc_cursor_t *cursor = mongodb_find(s->config, s->config_db, "tags", query, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &zone)) {
         rc = add_range(&t, "updateZoneKeyRange", zone, "zone", mongodb_text(zone, "tag"), err);
     }
-    if (rc == DR_OK && mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(s, &e, reply, false, "read the zones (config.tags)", err);
-    }
-    mongoc_cursor_destroy(cursor);
-    mongoc_collection_destroy(tags);
-    return rc;
+    return mongodb_cursor_end(s, cursor, rc, "read the zones (config.tags)", err);
 }
 
 static enum dr_code add_database(struct dr_str *to, struct mongodb_store *s, struct dr_err *err)

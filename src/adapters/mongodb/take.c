@@ -111,22 +111,18 @@ static void choose_end(struct span *p, const bson_t *reply, uint64_t skip)
 static enum dr_code find_end(struct span *p, uint64_t items_max, struct dr_err *err)
 {
     const struct mongodb_coll *c = &p->s->coll;
-    bson_t bound = BSON_INITIALIZER, reply;
+    DR_AUTO(document) bson_t bound = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
     uint64_t skip = items_max - TAIL_KEYS + 1;
     if (c->kind == MONGODB_SHARDED && p->range->upto.parts > 0 &&
         !mongodb_bound_to(&p->range->upto, c, &bound)) {
-        bson_destroy(&bound);
         return dr_fail(err, DR_INPUT, "%s: the range's upper bound is not valid", c->ns);
     }
     DR_AUTO(bson) bson_t *query = make_query(p, &bound);
     DR_AUTO(bson) bson_t *command = make_find(p, query, skip);
-    enum dr_code rc = mongodb_run(p->s, c->database, command, false, false, &reply, c->ns, err);
-    if (rc == DR_OK) {
-        choose_end(p, &reply, skip);
-    }
-    bson_destroy(&reply);
-    bson_destroy(&bound);
-    return rc;
+    DR_TRY(mongodb_run(p->s, c->database, command, false, false, &reply, c->ns, err));
+    choose_end(p, &reply, skip);
+    return DR_OK;
 }
 
 /* After a failed delete: how many of the span's documents are gone; 0 if that cannot be told. */
@@ -174,6 +170,23 @@ static enum dr_code delete_span(const struct span *p, struct dr_take *take, stru
     return rc;
 }
 
+static enum dr_code take_span(struct span *p, struct dr_take *take, struct dr_err *err)
+{
+    DR_TRY(find_start(p, take, err));
+    if (p->pattern == NULL) {
+        return DR_OK;
+    }
+    DR_TRY(find_end(p, take->budget->items_max, err));
+    if (p->upto == NULL) {
+        return DR_OK;
+    }
+    take->batch->looked = take->budget->items_max;
+    mongodb_position_encode(&(struct mongodb_position){.kind = MONGODB_AT_KEY, .key = p->upto},
+                            &take->batch->after);
+    DR_TRY(take->before_commit(take->arg, err));
+    return delete_span(p, take, err);
+}
+
 enum dr_code mongodb_take(void *impl, const struct dr_range *range, struct dr_take *take,
                           struct dr_err *err)
 {
@@ -183,22 +196,7 @@ enum dr_code mongodb_take(void *impl, const struct dr_range *range, struct dr_ta
     if (filter != NULL || range->mask != NULL || !is_worth_trying(p.s, range, take)) {
         return DR_OK;
     }
-    enum dr_code rc = find_start(&p, take, err);
-    if (rc != DR_OK || p.pattern == NULL) {
-        goto out;
-    }
-    rc = find_end(&p, take->budget->items_max, err);
-    if (rc != DR_OK || p.upto == NULL) {
-        goto out;
-    }
-    take->batch->looked = take->budget->items_max;
-    mongodb_position_encode(&(struct mongodb_position){.kind = MONGODB_AT_KEY, .key = p.upto},
-                            &take->batch->after);
-    rc = take->before_commit(take->arg, err);
-    if (rc == DR_OK) {
-        rc = delete_span(&p, take, err);
-    }
-out:
+    enum dr_code rc = take_span(&p, take, err);
     bson_destroy(p.pattern);
     bson_destroy(p.upto);
     return rc;

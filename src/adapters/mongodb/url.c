@@ -90,8 +90,7 @@ enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct 
     bool has_rest = false;
     enum dr_code rc = DR_OK;
     if (!is_mongodb_uri(url)) {
-        rc = dr_fail(err, DR_INPUT, "not a mongodb:// or mongodb+srv:// URL");
-        goto out;
+        return dr_fail(err, DR_INPUT, "not a mongodb:// or mongodb+srv:// URL");
     }
     struct dr_url_part options = dr_url_split(url, true).options;
     dr_str_addn(&rest, url, strcspn(url, "?"));
@@ -99,18 +98,15 @@ enum dr_code mongodb_url_parse(const char *url, struct mongodb_url *out, struct 
         struct dr_url_part option = dr_url_next(&options, '&');
         rc = take_part(out, option.at, option.len, &rest, &has_rest, err);
     }
-    if (rc == DR_OK && out->config_db == NULL) {
-        out->config_db = dr_strdup("config");
-    }
-    if (rc == DR_OK) {
-        out->uri = dr_str_take(&rest);
-        rc = out->config_db == NULL ? dr_fail_nomem(err) : DR_OK;
-    }
-out:
     if (rc != DR_OK) {
         mongodb_url_fini(out);
+        return rc;
     }
-    return rc;
+    if (out->config_db == NULL) {
+        out->config_db = dr_strdup("config");
+    }
+    out->uri = dr_str_take(&rest);
+    return DR_OK;
 }
 
 void mongodb_url_fini(struct mongodb_url *u)
@@ -166,20 +162,17 @@ static enum dr_code print_with_password(const char *uri, const char *name, struc
 
 enum dr_code mongodb_url_add_password(const char *uri, char **out, struct dr_err *err)
 {
-    struct dr_str others = {0}, whole = {0};
+    DR_AUTO(str) struct dr_str others = {0};
+    DR_AUTO(str) struct dr_str whole = {0};
     DR_AUTO(free) char *name = NULL;
     *out = NULL;
-    enum dr_code rc = split_options(dr_url_split(uri, true).options, &others, &name, err);
-    if (rc == DR_OK && name != NULL) {
-        rc = print_with_password(uri, name, &whole, err);
+    DR_TRY(split_options(dr_url_split(uri, true).options, &others, &name, err));
+    if (name != NULL) {
+        DR_TRY(print_with_password(uri, name, &whole, err));
         dr_str_add(&whole, dr_str_text(&others));
     } else {
         dr_str_add(&whole, uri);
     }
-    if (rc == DR_OK) {
-        *out = dr_str_take(&whole);
-    }
-    dr_str_fini(&others);
-    dr_str_fini(&whole);
-    return rc;
+    *out = dr_str_take(&whole);
+    return DR_OK;
 }

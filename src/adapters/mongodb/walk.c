@@ -71,7 +71,7 @@ static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
     bool is_reached = missed != NULL && w->at.kind == MONGODB_AT_KEY &&
                       mongodb_key_compare(w->at.key, missed) == 0;
     if (!w->is_end && !is_reached) {
-        rc = mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto, err);
+        mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto);
     }
     close_cursor(w);
     return rc;
@@ -191,28 +191,26 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
                              uint64_t bytes_max, bool *is_given_out, bool *is_full_out,
                              struct dr_err *err)
 {
-    bson_t index_key = BSON_INITIALIZER, key = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t index_key = BSON_INITIALIZER;
+    DR_AUTO(document) bson_t key = BSON_INITIALIZER;
     bool is_single = true, is_kept = false;
-    enum dr_code rc = DR_OK;
     uint64_t id_hash = mongodb_id_hash(doc);
     *is_given_out = *is_full_out = false;
     if (w->pattern != NULL && !mongodb_walk_is_sieved(w)) {
         bson_destroy(&index_key);
         is_single = mongodb_index_key(w->pattern, doc, false, &index_key);
-        rc = check_place(w, doc, &index_key, err);
+        DR_TRY(check_place(w, doc, &index_key, err));
     }
-    if (rc != DR_OK || mongodb_position_has(&w->at, &index_key, id_hash)) {
-        goto out;
+    if (mongodb_position_has(&w->at, &index_key, id_hash)) {
+        return DR_OK;
     }
-    rc = mongodb_newest_keeps(w->s, w->newest, doc, &is_kept, err);
-    if (rc != DR_OK) {
-        goto out;
-    }
+    DR_TRY(mongodb_newest_keeps(w->s, w->newest, doc, &is_kept, err));
+    enum dr_code rc = DR_OK;
     if (is_kept) {
         const bool must_find = w->must_find;
         rc = advance(w, &index_key, is_single, id_hash, err);
         w->must_find = must_find;
-        goto out;
+        return rc;
     }
     if (batch != NULL) {
         bson_destroy(&key);
@@ -220,19 +218,13 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
         uint32_t value_len = w->with_values ? doc->len : 0;
         if (batch->count > 0 && batch->bytes + key.len + value_len > bytes_max) {
             *is_full_out = true;
-            goto out;
+            return DR_OK;
         }
-        rc = dr_batch_add(batch, bson_get_data(&key), key.len,
-                          w->with_values ? bson_get_data(doc) : NULL, value_len, err);
+        DR_TRY(dr_batch_add(batch, bson_get_data(&key), key.len,
+                            w->with_values ? bson_get_data(doc) : NULL, value_len, err));
     }
-    if (rc == DR_OK) {
-        *is_given_out = true;
-        rc = advance(w, &index_key, is_single, id_hash, err);
-    }
-out:
-    bson_destroy(&index_key);
-    bson_destroy(&key);
-    return rc;
+    *is_given_out = true;
+    return advance(w, &index_key, is_single, id_hash, err);
 }
 
 /* ---- between two batches ---- */
@@ -312,6 +304,14 @@ static enum dr_code check_position(const struct mongodb_walk *w, struct dr_err *
                              w->range->collection);
 }
 
+static enum dr_code walk_prepare(struct mongodb_store *s, const struct dr_range *range,
+                                 struct mongodb_walk *w, struct dr_err *err)
+{
+    DR_TRY(mongodb_filter_use(s, range, &w->query, err));
+    DR_TRY(mongodb_newest_open(s, range, &w->newest, err));
+    return mongodb_walk_choose(w, err);
+}
+
 static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *range,
                                 bool with_values, struct mongodb_walk **out, struct dr_err *err)
 {
@@ -328,13 +328,7 @@ static enum dr_code walk_create(struct mongodb_store *s, const struct dr_range *
     w->range = range;
     w->with_values = with_values || s->coll.kind == MONGODB_TIMESERIES; /* its keys need them */
     w->reply_items = REPLY_ITEMS_MAX;
-    enum dr_code rc = mongodb_filter_use(s, range, &w->query, err);
-    if (rc == DR_OK) {
-        rc = mongodb_newest_open(s, range, &w->newest, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_walk_choose(w, err);
-    }
+    enum dr_code rc = walk_prepare(s, range, w, err);
     if (rc != DR_OK) {
         walk_destroy(w);
         return rc;
@@ -350,15 +344,14 @@ static enum dr_code fill_batch(struct mongodb_walk *w, const struct dr_budget *b
     dr_mono_ms begun = dr_mono_now();
     const bson_t *doc = NULL;
     bool is_full = false, is_given = false;
-    enum dr_code rc = DR_OK;
     w->until = begun + (dr_mono_ms)(budget->ms_max < UINT32_MAX ? budget->ms_max : UINT32_MAX);
-    while (rc == DR_OK && !is_full && batch->count < budget->items_max) {
+    while (!is_full && batch->count < budget->items_max) {
         DR_TRY(next_doc(w, &doc, err));
         if (doc == NULL) {
             break;
         }
-        rc = give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err);
-        if (rc == DR_OK && is_full) {
+        DR_TRY(give_doc(w, doc, batch, budget->bytes_max, &is_given, &is_full, err));
+        if (is_full) {
             mongodb_reader_unread(w->reader);
             w->looked -= w->sieve == NULL ? 1 : 0;
         }
@@ -369,7 +362,41 @@ static enum dr_code fill_batch(struct mongodb_walk *w, const struct dr_budget *b
             break;
         }
     }
-    return rc;
+    return DR_OK;
+}
+
+static enum dr_code scan_walk(struct mongodb_store *s, struct mongodb_walk *w,
+                              const struct dr_budget *budget, const struct dr_cursor *from,
+                              struct dr_batch *batch, bool *was_live_out, struct dr_err *err)
+{
+    if (budget->items_max < REPLY_ITEMS_MAX) {
+        w->reply_items = budget->items_max < 2 ? 2 : (uint32_t)budget->items_max;
+    }
+    DR_TRY(mongodb_position_decode(from, &w->at, err));
+    if (!mongodb_walk_is_sieved(w)) {
+        DR_TRY(check_position(w, err));
+    }
+    DR_TRY(mongodb_confirm_writes(s, err));
+    take_live(w, from);
+    *was_live_out = w->reader != NULL || w->sieve != NULL;
+    w->must_find = mongodb_walk_is_sieved(w) && !*was_live_out && w->at.kind != MONGODB_AT_START;
+    if (w->reader != NULL) {
+        mongodb_reader_resize(w->reader, w->reply_items);
+    }
+    w->reply_items += w->at.id_count; /* a new cursor returns these again */
+    DR_TRY(fill_batch(w, budget, batch, err));
+    if (s->coll.kind == MONGODB_TIMESERIES) {
+        DR_TRY(mongodb_series_name(s, batch, budget->with_values, err));
+    }
+    if (budget->with_values) {
+        DR_TRY(mongodb_describe_batch(&s->coll, batch, err));
+    }
+    batch->is_end = w->is_end;
+    batch->looked = w->looked;
+    batch->read_mark = s->coll.epoch;
+    mongodb_position_encode(&w->at, &batch->after);
+    keep_live(w, &batch->after);
+    return DR_OK;
 }
 
 /* Reads from the open cursor if it is at `from`, and from a new one otherwise. */
@@ -384,40 +411,7 @@ static enum dr_code scan_once(struct mongodb_store *s, const struct dr_range *ra
         mongodb_live_close(s);
         return rc;
     }
-    if (budget->items_max < REPLY_ITEMS_MAX) {
-        w->reply_items = budget->items_max < 2 ? 2 : (uint32_t)budget->items_max;
-    }
-    rc = mongodb_position_decode(from, &w->at, err);
-    if (rc == DR_OK && !mongodb_walk_is_sieved(w)) {
-        rc = check_position(w, err);
-    }
-    if (rc == DR_OK) {
-        rc = mongodb_confirm_writes(s, err);
-    }
-    if (rc == DR_OK) {
-        take_live(w, from);
-        *was_live_out = w->reader != NULL || w->sieve != NULL;
-        w->must_find =
-            mongodb_walk_is_sieved(w) && !*was_live_out && w->at.kind != MONGODB_AT_START;
-        if (w->reader != NULL) {
-            mongodb_reader_resize(w->reader, w->reply_items);
-        }
-        w->reply_items += w->at.id_count; /* a new cursor returns these again */
-        rc = fill_batch(w, budget, batch, err);
-    }
-    if (rc == DR_OK && s->coll.kind == MONGODB_TIMESERIES) {
-        rc = mongodb_series_name(s, batch, budget->with_values, err);
-    }
-    if (rc == DR_OK && budget->with_values) {
-        rc = mongodb_describe_batch(&s->coll, batch, err);
-    }
-    if (rc == DR_OK) {
-        batch->is_end = w->is_end;
-        batch->looked = w->looked;
-        batch->read_mark = s->coll.epoch;
-        mongodb_position_encode(&w->at, &batch->after);
-        keep_live(w, &batch->after);
-    }
+    rc = scan_walk(s, w, budget, from, batch, was_live_out, err);
     walk_destroy(w);
     return rc;
 }
@@ -454,9 +448,8 @@ static enum dr_code count_by_server(struct mongodb_walk *w, uint64_t *rows_out, 
                                BCON_DOCUMENT(query), "}", "{", "$group", "{", "_id", BCON_NULL, "n",
                                "{", "$sum", BCON_INT32(1), "}", "}", "}", "]", "cursor", "{", "}");
     mongodb_append_collation(c, command);
-    enum dr_code rc = mongodb_run(w->s, c->database, command, false, false, &reply, "count", err);
     *rows_out = 0;
-    DR_TRY(rc);
+    DR_TRY(mongodb_run(w->s, c->database, command, false, false, &reply, "count", err));
     if (bson_iter_init(&it, &reply) &&
         bson_iter_find_descendant(&it, "cursor.firstBatch.0.n", &it)) {
         *rows_out = (uint64_t)bson_iter_as_int64(&it);
@@ -521,10 +514,11 @@ enum dr_code mongodb_count(void *impl, const struct dr_range *range, uint64_t *r
 {
     struct mongodb_walk *w = NULL;
     *rows_out = 0;
-    enum dr_code rc = walk_create(impl, range, false, &w, err);
-    if (rc == DR_OK && w->pattern == NULL) {
+    DR_TRY(walk_create(impl, range, false, &w, err));
+    enum dr_code rc = DR_OK;
+    if (w->pattern == NULL) {
         rc = count_by_server(w, rows_out, err);
-    } else if (rc == DR_OK) {
+    } else {
         struct mongodb_tally t = {.items_max = UINT64_MAX};
         rc = count_by_walk(w, &t, err);
         *rows_out = t.count;

@@ -153,21 +153,14 @@ int mongodb_key_compare(const bson_t *a, const bson_t *b)
     }
 }
 
-enum dr_code mongodb_position_jump(struct mongodb_position *p, const bson_t *key,
-                                   struct dr_err *err)
+void mongodb_position_jump(struct mongodb_position *p, const bson_t *key)
 {
     bson_t *copy = bson_copy(key);
-    if (copy == NULL) {
-        return dr_fail_nomem(err);
-    }
-    if (p->key != NULL) {
-        bson_destroy(p->key);
-    }
+    bson_destroy(p->key);
     p->key = copy;
     p->kind = MONGODB_AT_KEY;
     p->id_count = 0;
     p->is_list_short = false;
-    return DR_OK;
 }
 
 enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key, uint64_t id_hash,
@@ -175,7 +168,7 @@ enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key
 {
     p->given++;
     if (p->kind != MONGODB_AT_KEY || mongodb_key_compare(p->key, key) != 0) {
-        DR_TRY(mongodb_position_jump(p, key, err));
+        mongodb_position_jump(p, key);
     }
     if (p->id_count == MONGODB_IDS_MAX) {
         p->is_list_short = true;

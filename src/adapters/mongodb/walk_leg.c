@@ -221,13 +221,10 @@ static enum dr_code cut_leg(struct mongodb_walk *w, struct dr_err *err)
 {
     struct leg_search search = {.w = w, .from = w->leg_from};
     struct dr_bound from = w->range->from;
-    enum dr_code rc = DR_OK;
     if (w->at.kind == MONGODB_AT_KEY) {
-        rc = mongodb_bound_from(w->leg_from, &w->s->coll, w->s->scratch, &from, err);
+        DR_TRY(mongodb_bound_from(w->leg_from, &w->s->coll, w->s->scratch, &from, err));
     }
-    if (rc == DR_OK) {
-        rc = mongodb_chunks(w->s, &from, &w->range->upto, take_chunk, &search, err);
-    }
+    enum dr_code rc = mongodb_chunks(w->s, &from, &w->range->upto, take_chunk, &search, err);
     if (rc == DR_OK) {
         w->is_end = true;
     } else if (rc == DR_STOPPED) {
@@ -341,19 +338,13 @@ mongoc_cursor_t *mongodb_walk_find(const struct mongodb_walk *w, const bson_t *q
                                    bool with_values, bson_t *opts)
 {
     const struct mongodb_coll *c = &w->s->coll;
-    mongoc_collection_t *collection =
-        mongoc_client_get_collection(w->s->walker, c->database, c->name);
     /* Secondaries, and the read concern "available", would show orphans. */
-    mongoc_read_prefs_t *primary = mongoc_read_prefs_new(MONGOC_READ_PRIMARY);
     BCON_APPEND(opts, "readConcern", "{", "level", "local", "}");
     if (!with_values && w->newest == NULL) {
         append_projection(w, opts);
     }
     mongodb_append_collation(c, opts);
-    mongoc_cursor_t *cursor = mongoc_collection_find_with_opts(collection, query, opts, primary);
-    mongoc_read_prefs_destroy(primary);
-    mongoc_collection_destroy(collection);
-    return cursor;
+    return mongodb_find_on_primary(w->s->walker, c->database, c->name, query, opts);
 }
 
 /* Opens the leg's cursor. With `skip` it returns only the key at that offset. */
@@ -397,10 +388,8 @@ static mongoc_cursor_t *find_here(const struct mongodb_walk *w, int64_t skip)
 /* Ends the leg after one window of keys, unless fewer are left or all are equal. */
 static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
 {
-    const bson_t *doc = NULL, *reply = NULL;
-    bson_error_t e;
+    const bson_t *doc = NULL;
     DR_AUTO(document) bson_t key = BSON_INITIALIZER;
-    enum dr_code rc = DR_OK;
     mongoc_cursor_t *cursor = find_here(w, MONGODB_WINDOW_ITEMS);
     if (mongoc_cursor_next(cursor, &doc)) {
         bson_destroy(&key);
@@ -410,11 +399,8 @@ static enum dr_code cut_window(struct mongodb_walk *w, struct dr_err *err)
             w->leg_upto = bson_copy(&key);
             w->is_window = true;
         }
-    } else if (mongoc_cursor_error_document(cursor, &e, &reply)) {
-        rc = mongodb_fail(w->s, &e, reply, false, w->range->collection, err);
     }
-    mongoc_cursor_destroy(cursor);
-    return rc;
+    return mongodb_cursor_end(w->s, cursor, DR_OK, w->range->collection, err);
 }
 
 enum dr_code mongodb_walk_open(struct mongodb_walk *w, struct dr_err *err)

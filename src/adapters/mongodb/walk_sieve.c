@@ -273,8 +273,7 @@ static enum dr_code choose_sieve(struct mongodb_walk *w, const bson_t *index, st
 static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_err *err)
 {
     struct mongodb_sieve *v = w->sieve;
-    const bson_t *doc = NULL, *reply = NULL;
-    bson_error_t e;
+    const bson_t *doc = NULL;
     bson_iter_t it;
     bson_t key;
     bool is_full = false;
@@ -291,9 +290,7 @@ static enum dr_code read_window(struct mongodb_walk *w, bson_t *ids, struct dr_e
     }
     v->is_drained = !is_full;
     if (!is_full) {
-        return mongoc_cursor_error_document(v->candidates, &e, &reply)
-                   ? mongodb_fail(w->s, &e, reply, false, w->range->collection, err)
-                   : DR_OK;
+        return mongodb_cursor_status(w->s, v->candidates, w->range->collection, err);
     }
     v->last_id = mongodb_id_hash(doc);
     if (v->order != NULL) {
@@ -365,7 +362,7 @@ enum dr_code mongodb_sieve_end_window(struct mongodb_walk *w, struct dr_err *err
     if (v->last_key != NULL &&
         (w->at.kind != MONGODB_AT_KEY || mongodb_key_compare(v->last_key, w->at.key) != 0)) {
         w->must_find = false;
-        rc = mongodb_position_jump(&w->at, v->last_key, err);
+        mongodb_position_jump(&w->at, v->last_key);
     }
     mongodb_sieve_advance(w, ~v->last_id);
     return rc;

@@ -326,10 +326,9 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
                             struct dr_err *err)
 {
     struct objects_store *s = impl;
-    json_t *job = json_loads(spec, 0, NULL);
+    DR_AUTO(json) json_t *job = json_loads(spec, 0, NULL);
     struct census c = {.arena = survey->arena,
                        .is_archived = !dr_json_get_flag(job, "irreversible")};
-    json_decref(job);
     DR_TRY(objects_begin(s, spec, err));
     const size_t chunks = (s->selection.count + DR_OBJECTS_SLICE - 1) / DR_OBJECTS_SLICE;
     const char *name = dr_arena_printf(c.arena, "s3.%s", s->bucket);
@@ -337,19 +336,18 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
     c.collection = dr_arena_alloc(c.arena, sizeof *c.collection);
     *c.collection = (struct dr_collection){
         .name = name, .chunk = c.chunk, .chunk_count = chunks, .is_counted = true};
-    enum dr_code rc = DR_OK;
-    for (size_t k = 0; rc == DR_OK && k < chunks; k++) {
+    for (size_t k = 0; k < chunks; k++) {
         const struct listing first = {.store = s, .entry = k * DR_OBJECTS_SLICE};
         const size_t left = s->selection.count - first.entry;
         c.chunk[k] = (struct dr_chunk){.node = strchr(name, '.') + 1, .is_rows_known = true};
-        rc = list_entries(&first, left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE, add_to_census,
-                          &c, err);
+        DR_TRY(list_entries(&first, left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE,
+                            add_to_census, &c, err));
     }
     survey->database = "s3";
     survey->collection = c.collection;
     survey->collection_count = 1;
     survey->extra = describe_census(s, &c);
-    return rc == DR_OK && survey->extra == NULL ? dr_fail_text(err) : rc;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- scan ---- */

@@ -154,19 +154,20 @@ static enum dr_code exchange(struct dr_qdrant *q, const struct dr_http_request *
 }
 #endif
 
+static enum dr_code configure(struct dr_qdrant *q, const char *url, struct dr_err *err)
+{
+    DR_AUTO(secret) char *resolved = NULL;
+    DR_TRY(dr_named_resolve(url, &resolved, err));
+    DR_TRY(read_url(q, resolved != NULL ? resolved : url, err));
+    return create_http(q, err);
+}
+
 enum dr_code dr_qdrant_open(const char *url, struct dr_qdrant **out, struct dr_err *err)
 {
     struct dr_qdrant *q = dr_calloc(1, sizeof *q);
     *out = NULL;
     q->timeout_s = TIMEOUT_S;
-    DR_AUTO(secret) char *resolved = NULL;
-    enum dr_code rc = dr_named_resolve(url, &resolved, err);
-    if (rc == DR_OK) {
-        rc = read_url(q, resolved != NULL ? resolved : url, err);
-    }
-    if (rc == DR_OK) {
-        rc = create_http(q, err);
-    }
+    enum dr_code rc = configure(q, url, err);
     if (rc != DR_OK) {
         dr_qdrant_close(q);
         return rc;

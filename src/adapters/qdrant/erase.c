@@ -62,7 +62,7 @@ static enum dr_code select_points(struct qdrant_store *s, const struct dr_range 
                : qdrant_narrow(s, g->collection, false, &out->filter, &out->narrowed, err);
 }
 
-static void release(struct selection *s)
+static void dr_auto_selection(struct selection *s)
 {
     json_decref(s->name);
     json_decref(s->resolved);
@@ -74,17 +74,16 @@ enum dr_code qdrant_count(void *impl, const struct dr_range *range, uint64_t *co
                           struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    struct selection chosen;
-    enum dr_code rc = select_points(impl, range, NULL, &chosen, err);
-    if (rc == DR_OK && s->holds != NULL && s->holds->is_inverted) {
-        rc = qdrant_count_held(s, chosen.group.collection, chosen.filter, chosen.group.key,
-                               count_out, err);
-    } else if (rc == DR_OK) {
-        rc = dr_qdrant_count(s->client, chosen.group.collection, chosen.filter, chosen.group.key,
-                             count_out, err);
+    DR_AUTO(selection) struct selection chosen = {0};
+    DR_TRY(select_points(impl, range, NULL, &chosen, err));
+    if (s->holds != NULL && s->holds->is_inverted) {
+        DR_TRY(qdrant_count_held(s, chosen.group.collection, chosen.filter, chosen.group.key,
+                                 count_out, err));
+    } else {
+        DR_TRY(dr_qdrant_count(s->client, chosen.group.collection, chosen.filter, chosen.group.key,
+                               count_out, err));
     }
-    release(&chosen);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- scan ---- */
@@ -213,38 +212,27 @@ enum dr_code qdrant_scan(void *impl, const struct dr_range *range, const struct 
 {
     struct qdrant_store *s = impl;
     DR_AUTO(qdrant_collection) struct dr_qdrant_collection c = {0};
-    struct selection chosen;
-    enum dr_code rc = select_points(impl, range, NULL, &chosen, err);
-    if (rc == DR_OK) {
-        rc = check_alias(s, &chosen, err);
+    DR_AUTO(selection) struct selection chosen = {0};
+    DR_TRY(select_points(impl, range, NULL, &chosen, err));
+    DR_TRY(check_alias(s, &chosen, err));
+    DR_TRY(dr_qdrant_describe(s->client, chosen.group.collection, &c, err));
+    if (c.is_custom != (chosen.group.key.at != NULL)) {
+        return dr_fail(
+            err, DR_CONFLICT,
+            "the sharding of %s has changed since the job was planned; stop this operation "
+            "and run the job again",
+            chosen.group.collection);
     }
-    if (rc == DR_OK) {
-        rc = dr_qdrant_describe(s->client, chosen.group.collection, &c, err);
+    const struct qdrant_limits limits = qdrant_limits_of(s->client, chosen.group.collection);
+    struct dr_budget own = *budget;
+    chosen.is_archived = budget->with_values && !budget->is_sample;
+    own.with_values |= qdrant_is_filter_full(chosen.filter, limits); /* they are compared instead */
+    if (limits.paced_points > 0 && limits.paced_points < own.items_max) {
+        own.items_max = limits.paced_points;
     }
-    if (rc == DR_OK && c.is_custom != (chosen.group.key.at != NULL)) {
-        rc =
-            dr_fail(err, DR_CONFLICT,
-                    "the sharding of %s has changed since the job was planned; stop this operation "
-                    "and run the job again",
-                    chosen.group.collection);
-    }
-    if (rc == DR_OK) {
-        const struct qdrant_limits limits = qdrant_limits_of(s->client, chosen.group.collection);
-        struct dr_budget own = *budget;
-        chosen.is_archived = budget->with_values && !budget->is_sample;
-        own.with_values |=
-            qdrant_is_filter_full(chosen.filter, limits); /* they are compared instead */
-        if (limits.paced_points > 0 && limits.paced_points < own.items_max) {
-            own.items_max = limits.paced_points;
-        }
-        rc = scroll(s, &chosen, choose_limit(s, &c, &own), &own, from, batch, err);
-        batch->may_read_on = true;
-    }
-    if (rc == DR_OK && budget->with_values) {
-        rc = describe_batch(s, &chosen, &c, batch, err);
-    }
-    release(&chosen);
-    return rc;
+    DR_TRY(scroll(s, &chosen, choose_limit(s, &c, &own), &own, from, batch, err));
+    batch->may_read_on = true;
+    return budget->with_values ? describe_batch(s, &chosen, &c, batch, err) : DR_OK;
 }
 
 /* ---- probe, erase ---- */
@@ -281,13 +269,9 @@ static enum dr_code compare(struct qdrant_store *s, struct qdrant_group *g, stru
 enum dr_code qdrant_probe(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    struct selection chosen;
-    enum dr_code rc = select_points(impl, range, batch, &chosen, err);
-    if (rc == DR_OK) {
-        rc = compare(impl, &chosen.group, tally, err);
-    }
-    release(&chosen);
-    return rc;
+    DR_AUTO(selection) struct selection chosen = {0};
+    DR_TRY(select_points(impl, range, batch, &chosen, err));
+    return compare(impl, &chosen.group, tally, err);
 }
 
 static void note_outcome(void *arg, struct dr_item *item, struct dr_json_span today)
@@ -327,7 +311,7 @@ static enum dr_code delete_points(struct qdrant_store *s, const struct selection
 enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    struct selection chosen;
+    DR_AUTO(selection) struct selection chosen = {0};
     enum dr_code rc = select_points(impl, range, batch, &chosen, err);
     if (rc == DR_OK) {
         dr_qdrant_await_write(((struct qdrant_store *)impl)->client, chosen.group.collection);
@@ -337,11 +321,8 @@ enum dr_code qdrant_erase(void *impl, const struct dr_range *range, const struct
     for (uint64_t i = 0; i < batch->count; i++) {
         batch->item[i].has_stayed = true;
     }
-    if (rc == DR_OK && chosen.group.count > 0) {
-        rc = delete_points(impl, &chosen, tally, err);
-    }
-    release(&chosen);
-    return rc;
+    DR_TRY(rc);
+    return chosen.group.count > 0 ? delete_points(impl, &chosen, tally, err) : DR_OK;
 }
 
 /* ---- points that could not come back ---- */
@@ -365,10 +346,11 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                                struct dr_undo_check *check, struct dr_err *err)
 {
     struct qdrant_store *s = impl;
-    struct selection chosen;
+    DR_AUTO(selection) struct selection chosen = {0};
     struct misfits m = {0};
-    enum dr_code rc = select_points(s, range, NULL, &chosen, err);
-    if (rc == DR_OK && check->is_erased) {
+    DR_TRY(select_points(s, range, NULL, &chosen, err));
+    enum dr_code rc = DR_OK;
+    if (check->is_erased) {
         const struct dr_qdrant_walk w = {
             chosen.group.collection,
             chosen.filter,
@@ -391,6 +373,5 @@ enum dr_code qdrant_check_undo(void *impl, const struct dr_range *range,
                      m.count > NAMED_POINTS_MAX ? ", ..." : "");
     }
     dr_str_fini(&m.ids);
-    release(&chosen);
     return rc;
 }

@@ -38,16 +38,13 @@ enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool 
                            struct dr_json_span *filter, struct dr_str *buffer, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str held = {0};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && s->holds != NULL && i < json_array_size(s->holds->list);
-         i++) {
+    for (size_t i = 0; s->holds != NULL && i < json_array_size(s->holds->list); i++) {
         bool is_so = false;
-        rc = concerns(s, json_array_get(s->holds->list, i), collection, &is_so, err);
+        DR_TRY(concerns(s, json_array_get(s->holds->list, i), collection, &is_so, err));
         if (is_so) {
             add_held(json_array_get(s->holds->list, i), *filter, &held);
         }
     }
-    DR_TRY(rc);
     if (held.len > 0) {
         dr_str_addf(buffer, "{\"must\":[%.*s],\"%s\":[%s]}", (int)filter->len, filter->at,
                     is_inverted ? "should" : "must_not", dr_str_text(&held));
@@ -61,13 +58,9 @@ enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
                                struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str buffer = {0};
-    enum dr_code rc = qdrant_narrow(s, collection, true, &filter, &buffer, err);
     *out = 0;
-    DR_TRY(rc);
-    if (buffer.len > 0) {
-        DR_TRY(dr_qdrant_count(s->client, collection, filter, key, out, err));
-    }
-    return DR_OK;
+    DR_TRY(qdrant_narrow(s, collection, true, &filter, &buffer, err));
+    return buffer.len > 0 ? dr_qdrant_count(s->client, collection, filter, key, out, err) : DR_OK;
 }
 
 static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,

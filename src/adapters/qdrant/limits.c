@@ -196,7 +196,8 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
     bool is_write = false;
     const struct dr_json_span list = find_list(c, &is_write);
     struct dr_json_span rest = list, next = list, one;
-    struct dr_str body = {0}, found = {0};
+    DR_AUTO(str) struct dr_str body = {0};
+    DR_AUTO(str) struct dr_str found = {0};
     enum dr_code rc = DR_OK;
     if (!dr_json_scan_next(&next, NULL, &one)) {
         return send_in_turn(q, c, is_write, 1, out, err);
@@ -217,15 +218,14 @@ static enum dr_code send_in_parts(struct dr_qdrant *q, const struct dr_qdrant_ca
             dr_str_addn(&found, one.at, one.len);
         }
     }
-    if (rc == DR_OK && (found.len > 0)) {
+    DR_TRY(rc);
+    if (found.len > 0) {
         dr_str_addc(&found, ']');
         dr_free(out->text);
         out->result.len = found.len;
         out->result.at = out->text = dr_str_take(&found);
     }
-    dr_str_fini(&found);
-    dr_str_fini(&body);
-    return rc;
+    return DR_OK;
 }
 
 static bool is_limited(struct dr_qdrant *q, const struct dr_qdrant_call *c)

@@ -34,7 +34,7 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
         .method = "POST", .collection = g->collection, .path = "/points"};
     const struct dr_json_span absent = {0};
     const char *whole = is_brief ? "false" : "true";
-    struct dr_qdrant_answer answer;
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
     struct dr_str body = {0};
     size_t count = 0;
     if (g->count == 0) {
@@ -44,14 +44,12 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
     qdrant_add_ids(g, &body);
     dr_qdrant_add_member(&body, "shard_key", g->key);
     dr_str_addc(&body, '}');
-    enum dr_code rc = dr_qdrant_send_built(s->client, call, &body, &answer, err);
+    DR_TRY(dr_qdrant_send_built(s->client, call, &body, &answer, err));
+    if (answer.result.at[0] != '[') {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: the answer is not a list of points",
+                       g->collection);
+    }
     DR_AUTO(free) struct found *found = dr_calloc(g->count, sizeof *found);
-    if (rc == DR_OK && answer.result.at[0] != '[') {
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: the answer is not a list of points", g->collection);
-    }
-    if (rc != DR_OK) {
-        goto out;
-    }
     struct dr_json_span rest = answer.result, point;
     while (count < g->count && dr_json_scan_next(&rest, NULL, &point)) {
         found[count] = (struct found){dr_json_scan_member(point, "id"), point};
@@ -63,9 +61,7 @@ enum dr_code qdrant_look_up(struct qdrant_store *s, const struct qdrant_group *g
         const struct found *today = bsearch(&id, found, count, sizeof *found, compare_ids);
         visit(arg, g->item[i], today == NULL ? absent : today->point);
     }
-out:
-    dr_qdrant_answer_fini(&answer);
-    return rc;
+    return DR_OK;
 }
 
 struct dr_json_span qdrant_other_keys(const struct dr_qdrant_collection *c, struct dr_json_span key,

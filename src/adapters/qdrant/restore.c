@@ -445,6 +445,20 @@ static bool is_whole(const struct dr_item *item)
            dr_json_span_equals(dr_json_scan_member(point, "id"), qdrant_id_of(item));
 }
 
+static enum dr_code restore_all(struct restore *r, const struct dr_range *range,
+                                const struct dr_batch *batch, struct dr_err *err)
+{
+    for (; r->group.count < batch->count; r->group.count++) {
+        r->group.item[r->group.count] = &batch->item[r->group.count];
+        if (!is_whole(&batch->item[r->group.count])) {
+            return dr_fail(err, DR_CORRUPT, "%s: an archived point is malformed",
+                           range->collection);
+        }
+    }
+    DR_TRY(fit(r, range->collection));
+    return r->how->mode != DR_RESTORE_COMPARE && r->group.count > 0 ? restore_open(r) : DR_OK;
+}
+
 enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err)
 {
@@ -455,19 +469,7 @@ enum dr_code qdrant_restore(void *impl, const struct dr_range *range, const stru
                                     strchr(range->collection, '.') + 1, NULL};
     r.group.item = dr_calloc(batch->count, sizeof(struct dr_item *));
     r.target = dr_calloc(batch->count, sizeof *r.target);
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && r.group.count < batch->count; r.group.count++) {
-        r.group.item[r.group.count] = &batch->item[r.group.count];
-        if (!is_whole(&batch->item[r.group.count])) {
-            rc = dr_fail(err, DR_CORRUPT, "%s: an archived point is malformed", range->collection);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = fit(&r, range->collection);
-    }
-    if (rc == DR_OK && r.how->mode != DR_RESTORE_COMPARE && r.group.count > 0) {
-        rc = restore_open(&r);
-    }
+    enum dr_code rc = restore_all(&r, range, batch, err);
     json_decref(r.schema);
     json_decref(r.router.keys);
     dr_free(r.target);

@@ -126,7 +126,7 @@ static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
 static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey *survey,
                          struct dr_err *err)
 {
-    json_t *unindexed = NULL;
+    DR_AUTO(json) json_t *unindexed = NULL;
     struct dr_collection *c = dr_arena_alloc(s->arena, sizeof *c);
     *c = (struct dr_collection){.name = dr_arena_printf(s->arena, DR_QDRANT_DATABASE ".%s",
                                                         dr_json_get_text(spec, "collection")),
@@ -135,22 +135,35 @@ static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey 
     survey->database = DR_QDRANT_DATABASE;
     survey->collection = c;
     survey->collection_count = 1;
-    enum dr_code rc = list_unindexed(s, json_object_get(spec, s->filter_key), &unindexed, err);
+    DR_TRY(list_unindexed(s, json_object_get(spec, s->filter_key), &unindexed, err));
     c->refusal = find_refusal(s, unindexed);
-    if (rc == DR_OK) {
-        rc = count_chunks(s, c, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_all(s, c, err);
-    }
+    DR_TRY(count_chunks(s, c, err));
+    DR_TRY(count_all(s, c, err));
     DR_AUTO(json)
     json_t *extra = json_pack(
-        "{s:s, s:o, s:b, s:b, s:s*}", "resolved", s->name, "unindexed", unindexed, "full_filter",
+        "{s:s, s:O, s:b, s:b, s:s*}", "resolved", s->name, "unindexed", unindexed, "full_filter",
         qdrant_is_filter_full(s->filter, qdrant_limits_of(s->client, s->name)), "ids_repeat",
-        rc == DR_OK && repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
+        repeats_ids(s, c), "lossy", dr_qdrant_lossy_datatype(s->today.params));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(s->arena, text);
-    return rc == DR_OK && survey->extra == NULL ? dr_fail_text(err) : rc;
+    return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
+}
+
+static enum dr_code run_survey(void *impl, struct survey *s, const char *spec,
+                               struct dr_survey *survey, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *job = NULL;
+    DR_AUTO(str) struct dr_str narrowed = {0};
+    DR_TRY(dr_json_parse("job", spec, strlen(spec), &job, err));
+    const char *name = dr_json_get_text(job, "collection");
+    if (name == NULL || s->filter.at == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "this kind of job does not work on Qdrant");
+    }
+    DR_TRY(dr_qdrant_resolve(s->client, name, &s->name, err));
+    DR_TRY(dr_qdrant_describe(s->client, s->name, &s->today, err));
+    DR_TRY(qdrant_count_held(impl, s->name, s->filter, (struct dr_json_span){0}, &s->held, err));
+    DR_TRY(qdrant_narrow(impl, s->name, false, &s->filter, &narrowed, err));
+    return fill(s, job, survey, err);
 }
 
 enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *survey,
@@ -161,27 +174,7 @@ enum dr_code qdrant_survey(void *impl, const char *spec, struct dr_survey *surve
                        .arena = survey->arena,
                        .filter_key = qdrant_filter_key(text),
                        .filter = dr_json_scan_member(text, qdrant_filter_key(text))};
-    DR_AUTO(json) json_t *job = NULL;
-    DR_AUTO(str) struct dr_str narrowed = {0};
-    enum dr_code rc = dr_json_parse("job", spec, strlen(spec), &job, err);
-    const char *name = dr_json_get_text(job, "collection");
-    if (rc == DR_OK) {
-        rc = name == NULL || s.filter.at == NULL
-                 ? dr_fail(err, DR_UNSUPPORTED, "this kind of job does not work on Qdrant")
-                 : dr_qdrant_resolve(s.client, name, &s.name, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_qdrant_describe(s.client, s.name, &s.today, err);
-    }
-    if (rc == DR_OK) {
-        rc = qdrant_count_held(impl, s.name, s.filter, (struct dr_json_span){0}, &s.held, err);
-    }
-    if (rc == DR_OK) {
-        rc = qdrant_narrow(impl, s.name, false, &s.filter, &narrowed, err);
-    }
-    if (rc == DR_OK) {
-        rc = fill(&s, job, survey, err);
-    }
+    enum dr_code rc = run_survey(impl, &s, spec, survey, err);
     dr_qdrant_collection_fini(&s.today);
     dr_free(s.name);
     return rc;

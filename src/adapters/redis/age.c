@@ -49,18 +49,16 @@ const char *redis_age_text(struct redis_store *s)
     if (age == NULL) {
         return "- 0 0 0 ";
     }
-    for (enum dr_time_type t = DR_TIME_SECONDS; forms != NULL && t < DR_TIME_TYPES; t++) {
+    for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_TYPES; t++) {
         if (accepts(age, t)) {
             forms = dr_arena_printf(s->scratch, "%s%" PRId64 ",", forms, dr_time_per_second(t));
         }
     }
     const int64_t cutoff_s = age->cutoff / DR_SECOND_MS;
-    return forms == NULL
-               ? NULL
-               : dr_arena_printf(s->scratch, "%s%s %" PRId64 " %" PRId64 " %" PRId64 " %s", forms,
-                                 accepts(age, DR_TIME_TEXT) ? "text" : "", first_s(age), cutoff_s,
-                                 dr_age_local_s(age, cutoff_s, s->spec->usual_s),
-                                 age->column == NULL ? "" : age->column);
+    return dr_arena_printf(s->scratch, "%s%s %" PRId64 " %" PRId64 " %" PRId64 " %s", forms,
+                           accepts(age, DR_TIME_TEXT) ? "text" : "", first_s(age), cutoff_s,
+                           dr_age_local_s(age, cutoff_s, s->spec->usual_s),
+                           age->column == NULL ? "" : age->column);
 }
 
 static bool is_old_number(struct redis_spec *p, double number)

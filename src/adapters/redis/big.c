@@ -171,6 +171,15 @@ static enum dr_code add_item(struct taking *t, const struct dr_item *key, struct
     return dr_batch_add(batch, key->key, key->key_len, text.data, text.len, err);
 }
 
+static enum dr_code read_pieces(struct redis_store *s, const char *node, const struct dr_item *key,
+                                struct taking *t, struct dr_batch *batch, struct dr_err *err)
+{
+    DR_TRY(redis_big_read(s, node, key, t->type, keep_piece, t, err));
+    DR_TRY(redis_check_limits(s, node, key, t->wanted, err));
+    DR_TRY(redis_read_expiry(s, node, key, &t->value.expires_ms, err));
+    return t->pieces.len > 0 && t->value.expires_ms != -2 ? add_item(t, key, batch, err) : DR_OK;
+}
+
 enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
                             const struct dr_item *key, const char *type, struct dr_batch *batch,
                             bool *needs_whole_out, struct dr_err *err)
@@ -187,17 +196,7 @@ enum dr_code redis_big_take(struct redis_store *s, const struct dr_range *range,
     if (!may_use) {
         return DR_OK;
     }
-    dr_str_init(&t.pieces);
-    rc = redis_big_read(s, node, key, t.type, keep_piece, &t, err);
-    if (rc == DR_OK) {
-        rc = redis_check_limits(s, node, key, t.wanted, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_read_expiry(s, node, key, &t.value.expires_ms, err);
-    }
-    if (rc == DR_OK && t.pieces.len > 0 && t.value.expires_ms != -2) {
-        rc = add_item(&t, key, batch, err);
-    }
+    rc = read_pieces(s, node, key, &t, batch, err);
     if (rc == DR_REFUSED) {
         redis_explain_kept(key, err);
     }

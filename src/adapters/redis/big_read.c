@@ -310,7 +310,6 @@ enum dr_code redis_big_read(struct redis_store *s, const char *node, const struc
                         .page_elements = PAGE_FIRST,
                         .cursor = "0"};
     enum dr_code rc = DR_OK;
-    dr_str_init(&r.piece);
     while (rc == DR_OK && !r.is_end) {
         struct redis_call call = {0};
         const uint64_t elements = r.elements;

@@ -244,6 +244,21 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
                : rc;
 }
 
+static enum dr_code take_census(struct redis_store *s, struct census *c,
+                                const struct dr_collection *all, const json_t *wish,
+                                uint64_t servers, json_t **out, struct dr_err *err)
+{
+    DR_TRY(dr_batch_create(&c->batch, err));
+    redis_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
+    DR_TRY(count_servers(c, all, servers, dr_json_get_count(wish, "keys"), err));
+    *out = json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c->is_exact,
+                     "keys", (json_int_t)c->keys, "bytes", (json_int_t)c->bytes, "asked",
+                     (json_int_t)c->range.length, "share", c->shares / (double)servers, "by_server",
+                     c->by_server, "largest", c->largest, "prefixes", commonest_prefixes(c),
+                     "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec));
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
+}
+
 enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t *job,
                           const struct dr_collection *all, json_t **out, struct dr_err *err)
 {
@@ -263,20 +278,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                        .prefixes = json_object(),
                        .own_prefixes = json_object()};
     *out = NULL;
-    enum dr_code rc = dr_batch_create(&c.batch, err);
-    if (rc == DR_OK) {
-        redis_slots_hash(s, s->spec->planned_slots); /* each scan stays on its own server */
-        rc = count_servers(&c, all, servers, dr_json_get_count(wish, "keys"), err);
-    }
-    if (rc == DR_OK) {
-        *out =
-            json_pack("{s:b, s:I, s:I, s:I, s:f, s:O, s:O, s:o, s:I, s:o}", "exact", c.is_exact,
-                      "keys", (json_int_t)c.keys, "bytes", (json_int_t)c.bytes, "asked",
-                      (json_int_t)c.range.length, "share", c.shares / (double)servers, "by_server",
-                      c.by_server, "largest", c.largest, "prefixes", commonest_prefixes(&c),
-                      "now_ms", (json_int_t)read_clock(s), "age", describe_age(s->spec));
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
+    enum dr_code rc = take_census(s, &c, all, wish, servers, out, err);
     dr_batch_destroy(c.batch);
     json_decref(c.by_server);
     json_decref(c.largest);

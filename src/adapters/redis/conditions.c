@@ -41,14 +41,12 @@ const char *redis_conditions_text(struct redis_store *s, bool was_read)
 {
     const struct redis_spec *p = s->spec;
     const char *types = "";
-    for (uint32_t i = 0; p->are_types_given && types != NULL && i < p->type_count; i++) {
+    for (uint32_t i = 0; p->are_types_given && i < p->type_count; i++) {
         types = dr_arena_printf(s->scratch, "%s,%s,", types, p->type[i]);
     }
-    const char *age = redis_age_text(s);
-    return types == NULL || age == NULL
-               ? NULL
-               : dr_arena_printf(s->scratch, "%d %" PRIu64 " %" PRIu64 " %s %s", p->no_ttl,
-                                 redis_idle_at_erase(s, was_read), p->larger_than, types, age);
+    return dr_arena_printf(s->scratch, "%d %" PRIu64 " %" PRIu64 " %s %s", p->no_ttl,
+                           redis_idle_at_erase(s, was_read), p->larger_than, types,
+                           redis_age_text(s));
 }
 
 /* A number of each key, which must be `from` to `upto`, both included, or else `other`. */

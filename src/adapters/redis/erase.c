@@ -169,28 +169,29 @@ static enum dr_code erase_when_full(struct redis_erase_run *run, const struct re
     return DR_OK;
 }
 
-static enum dr_code run_transaction(struct redis_erase_run *run, const struct redis_target *to,
-                                    const struct redis_erase_group *g, enum outcome *out,
-                                    struct dr_err *err)
+static enum dr_code append_transaction(struct redis_erase_run *run, const struct redis_target *to,
+                                       const struct redis_erase_group *g, struct redis_node *n,
+                                       size_t *sent, struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
     static const char *multi[] = {"MULTI"};
     static const char *exec_word[] = {"EXEC"};
+    DR_TRY(to->is_asking ? append_words(n, err, 1, asking, sent) : DR_OK);
+    DR_TRY(append_words(n, err, 1, multi, sent));
+    DR_TRY(append_group(run, n, g, sent, err));
+    return append_words(n, err, 1, exec_word, sent);
+}
+
+static enum dr_code run_transaction(struct redis_erase_run *run, const struct redis_target *to,
+                                    const struct redis_erase_group *g, enum outcome *out,
+                                    struct dr_err *err)
+{
     struct redis_node *n = to->node;
     DR_AUTO(reply) redisReply *refusal = NULL;
     DR_AUTO(reply) redisReply *exec = NULL;
     size_t sent = 0;
     *out = OUT_DONE;
-    enum dr_code rc = to->is_asking ? append_words(n, err, 1, asking, &sent) : DR_OK;
-    if (rc == DR_OK) {
-        rc = append_words(n, err, 1, multi, &sent);
-    }
-    if (rc == DR_OK) {
-        rc = append_group(run, n, g, &sent, err);
-    }
-    if (rc == DR_OK) {
-        rc = append_words(n, err, 1, exec_word, &sent);
-    }
+    enum dr_code rc = append_transaction(run, to, g, n, &sent, err);
     if (rc != DR_OK) {
         redis_node_drop(n); /* what is buffered must not travel with the next command */
         return rc;
@@ -235,8 +236,6 @@ static enum dr_code append_look(struct redis_erase_run *run, const struct redis_
         redis_call_make(run->s, &call, names[i], item, 1);
         if (i == 1 && item->value == NULL) {
             redis_call_add(run->s, &call, "0", 1);
-        }
-        if (i == 1 && item->value == NULL) {
             redis_call_add(run->s, &call, "1", 1);
         }
         if (to->is_asking) {
@@ -506,8 +505,7 @@ static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err
 /* A job on any keys has strings and dumps in one batch, and watches nothing while it reads. */
 static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0, some = 0; rc == DR_OK && i < run->all.count; i += some) {
+    for (size_t i = 0, some = 0; i < run->all.count; i += some) {
         const bool is_plain = redis_item_is_plain(&run->all.item[i]);
         for (some = 1; i + some < run->all.count &&
                        redis_item_is_plain(&run->all.item[i + some]) == is_plain;) {
@@ -515,16 +513,15 @@ static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
         }
         struct redis_erase_group left = part_of(&run->all, i, some);
         if (run->checks_conditions || !run->s->lacks_eval) {
-            rc = redis_erase_by_script(run, &left, err);
+            DR_TRY(redis_erase_by_script(run, &left, err));
         }
         run->tally->changed += run->checks_conditions ? left.count : 0; /* their slot is moving */
-        for (size_t k = 0, n = 0; rc == DR_OK && !run->checks_conditions && k < left.count;
-             k += n) {
+        for (size_t k = 0, n = 0; !run->checks_conditions && k < left.count; k += n) {
             n = redis_run_length(run->s, left.item, k, left.count, REDIS_KEYS_PER_COMMAND);
             DR_TRY(erase_compared(run, part_of(&left, k, n), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the whole ---- */
@@ -548,30 +545,28 @@ static enum dr_code erase_all(struct redis_erase_run *run, struct dr_err *err)
     return p->keys.is_general ? erase_mixed(run, err) : erase_values(run, err);
 }
 
+static enum dr_code erase_batch(struct redis_store *s, struct redis_erase_run *run,
+                                const struct dr_range *range, struct dr_err *err)
+{
+    DR_TRY(redis_spec_use(s, range->spec, &run->spec, err));
+    DR_TRY(redis_prepare(s, range->node, err));
+    run->keys_per_command = run->spec->log_path != NULL ? 1 : REDIS_KEYS_PER_COMMAND;
+    DR_TRY(redis_erase_prepare(run, err));
+    DR_TRY(erase_all(run, err));
+    DR_TRY(redis_sentinel_confirm(s, err));
+    if (dr_fault_pass("store.redis.erase.acked", err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "redis: a change was made, but its reply was lost");
+    }
+    return DR_OK;
+}
+
 enum dr_code redis_erase(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                          struct dr_tally *tally, struct dr_err *err)
 {
     struct redis_store *s = impl;
     struct redis_erase_run run = {.s = s, .range = range, .batch = batch, .tally = tally};
     dr_arena_reset(s->scratch);
-    dr_str_init(&run.log_text);
-    enum dr_code rc = redis_spec_use(s, range->spec, &run.spec, err);
-    if (rc == DR_OK) {
-        rc = redis_prepare(s, range->node, err);
-    }
-    if (rc == DR_OK) {
-        run.keys_per_command = run.spec->log_path != NULL ? 1 : REDIS_KEYS_PER_COMMAND;
-        rc = redis_erase_prepare(&run, err);
-    }
-    if (rc == DR_OK) {
-        rc = erase_all(&run, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_sentinel_confirm(s, err);
-    }
-    if (rc == DR_OK && dr_fault_pass("store.redis.erase.acked", err) != DR_OK) {
-        rc = dr_fail(err, DR_UNKNOWN, "redis: a change was made, but its reply was lost");
-    }
+    enum dr_code rc = erase_batch(s, &run, range, err);
     enum dr_code logged = redis_erase_finish(&run, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? logged : rc;
 }

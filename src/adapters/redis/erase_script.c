@@ -54,16 +54,14 @@ static void add_bytes(struct redis_call *c, const void *word, size_t bytes)
     c->bytes[c->argc++] = bytes;
 }
 
-/* False if `text` is NULL. */
-static bool add_text(struct redis_call *c, const char *text)
+static void add_text(struct redis_call *c, const char *text)
 {
-    add_bytes(c, text, text == NULL ? 0 : strlen(text));
-    return text != NULL;
+    add_bytes(c, text, strlen(text));
 }
 
-static bool add_number(struct redis_store *s, struct redis_call *c, int64_t number)
+static void add_number(struct redis_store *s, struct redis_call *c, int64_t number)
 {
-    return add_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
+    add_text(c, number < 0 ? "" : dr_arena_printf(s->scratch, "%" PRId64, number));
 }
 
 static uint8_t *pack(uint8_t *at, uint8_t tag, uint64_t number)
@@ -125,25 +123,21 @@ static enum dr_code make_call(const struct redis_erase_run *run, struct redis_ca
                              .argv = dr_arena_alloc(s->scratch, words * sizeof *c->argv),
                              .bytes = dr_arena_alloc(s->scratch, words * sizeof *c->bytes)};
     DR_TRY(redis_route(s, run->range->node, c->slot, &c->to, err));
-    bool is_made = c->argv != NULL && c->bytes != NULL && add_text(c, "EVAL") &&
-                   add_text(c, run->checks_conditions ? conditional_script : script) &&
-                   add_number(s, c, (int64_t)count);
-    for (size_t i = 0; is_made && i < count; i++) {
+    add_text(c, "EVAL");
+    add_text(c, run->checks_conditions ? conditional_script : script);
+    add_number(s, c, (int64_t)count);
+    for (size_t i = 0; i < count; i++) {
         add_bytes(c, item[i].key, item[i].key_len);
     }
-    is_made =
-        is_made && add_text(c, redis_erase_command(s)) &&
-        add_text(c, comparing_command(run, item)) &&
-        add_text(c, item->value == NULL ? "" : expiry) &&
-        add_number(s, c, is_relative ? dr_wall_now() : 0) &&
-        add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0) &&
-        add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
-    if (!is_made) {
-        return dr_fail_nomem(err);
-    }
+    add_text(c, redis_erase_command(s));
+    add_text(c, comparing_command(run, item));
+    add_text(c, item->value == NULL ? "" : expiry);
+    add_number(s, c, is_relative ? dr_wall_now() : 0);
+    add_number(s, c, is_relative ? REDIS_EXPIRY_SLACK_MS : 0);
+    add_number(s, c, c->to->has_no_expiries && count >= INFO_WORTH_KEYS ? (int64_t)s->db : -1);
     DR_TRY(add_values(s, c, item, err));
-    if (run->checks_conditions && !add_text(c, redis_conditions_text(s, item->value != NULL))) {
-        return dr_fail_nomem(err);
+    if (run->checks_conditions) {
+        add_text(c, redis_conditions_text(s, item->value != NULL));
     }
     return DR_OK;
 }

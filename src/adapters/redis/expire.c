@@ -67,23 +67,18 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
     const char *last = number_text(s, p->expiry_from_ms + (int64_t)p->expiry_spread_ms);
     const char *conditions = redis_conditions_text(s, all->item->value != NULL);
     struct redis_call *call = dr_arena_alloc(s->scratch, all->count * sizeof *call);
-    enum dr_code rc = conditions == NULL ? dr_fail_nomem(err) : DR_OK;
     size_t made = 0;
-    for (; rc == DR_OK && made < all->count; made++) {
+    for (; made < all->count; made++) {
         const char *at = number_text(s, redis_planned_expiry(p, &all->item[made]));
         const char *was = archived_expiry(s, &all->item[made]);
-        call[made].reply = NULL;
         if (was == NULL) {
-            rc = dr_fail(err, DR_CORRUPT, "an archived key is malformed");
-        } else {
-            redis_call_words(
-                s, &call[made], &all->item[made],
-                REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last, was, conditions));
+            return dr_fail(err, DR_CORRUPT, "an archived key is malformed");
         }
+        redis_call_words(
+            s, &call[made], &all->item[made],
+            REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last, was, conditions));
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
-    }
+    enum dr_code rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
     if (rc == DR_OK) {
         rc = check_replies(call, made, err);
     }
@@ -103,11 +98,9 @@ enum dr_code redis_probe_expiries(struct redis_store *s, const char *node, struc
                                   size_t count, struct dr_tally *tally, struct dr_err *err)
 {
     struct redis_call *call = NULL;
-    enum dr_code rc =
-        redis_ask_each(s, node, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY), item, count, &call, err);
-    if (rc == DR_OK) {
-        rc = check_replies(call, count, err);
-    }
+    DR_TRY(redis_ask_each(s, node, REDIS_WORDS("PEXPIRETIME", REDIS_THE_KEY), item, count, &call,
+                          err));
+    enum dr_code rc = check_replies(call, count, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const int64_t is = call[i].reply->integer;
         item[i].has_stayed = is != -2 && is != redis_planned_expiry(s->spec, &item[i]);
@@ -152,24 +145,19 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
     const struct dr_restore *restore = u->range->restore;
     const bool is_writing = restore == NULL || restore->mode == DR_RESTORE_WRITE;
     struct redis_call *call = dr_arena_alloc(s->scratch, count * sizeof *call);
-    enum dr_code rc = DR_OK;
     size_t made = 0;
-    for (; rc == DR_OK && made < count; made++) {
+    for (; made < count; made++) {
         const struct dr_item *item = &u->batch->item[first + made];
         const char *set = number_text(s, redis_planned_expiry(s->spec, item));
         const char *was = archived_expiry(s, item);
-        call[made].reply = NULL;
         if (was == NULL) {
-            rc = dr_fail(err, DR_CORRUPT, "an archived key is malformed");
-        } else {
-            redis_call_words(s, &call[made], item,
-                             REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was,
-                                         is_writing ? "1" : "0"));
+            return dr_fail(err, DR_CORRUPT, "an archived key is malformed");
         }
+        redis_call_words(
+            s, &call[made], item,
+            REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was, is_writing ? "1" : "0"));
     }
-    if (rc == DR_OK) {
-        rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);
-    }
+    enum dr_code rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);
     if (rc == DR_OK) {
         rc = check_replies(call, count, err);
     }

@@ -156,21 +156,22 @@ static enum dr_code select_database(const struct redis_store *s, struct redis_no
     return rc;
 }
 
+static enum dr_code shake_hands(struct redis_store *s, struct redis_node *n, struct dr_err *err)
+{
+    DR_TRY(s->sentinel_count > 0 ? redis_sentinel_locate(s, err) : DR_OK);
+    DR_TRY(identify(s, n, err));
+    if (s->sentinel_count > 0 && n->is_replica) {
+        return dr_fail(err, DR_BUSY, "redis %s: is failing over", n->name);
+    }
+    return s->db > 0 && !n->is_loading ? select_database(s, n, err) : DR_OK;
+}
+
 enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     if (n->c != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = s->sentinel_count > 0 ? redis_sentinel_locate(s, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = identify(s, n, err);
-    }
-    if (rc == DR_OK && s->sentinel_count > 0 && n->is_replica) {
-        rc = dr_fail(err, DR_BUSY, "redis %s: is failing over", n->name);
-    }
-    if (rc == DR_OK && s->db > 0 && !n->is_loading) {
-        rc = select_database(s, n, err);
-    }
+    enum dr_code rc = shake_hands(s, n, err);
     if (rc != DR_OK) {
         redis_node_drop(n);
         return rc;

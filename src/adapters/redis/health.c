@@ -124,8 +124,7 @@ static enum dr_code check_cluster(struct redis_store *s, const char *node, struc
         if (rc != DR_UNREACHABLE) {
             return rc;
         }
-        rc = redis_refresh(s, err);
-        DR_TRY(rc);
+        DR_TRY(redis_refresh(s, err));
         if (redis_is_primary(s, node)) {
             return dr_fail(err, DR_UNREACHABLE, "redis %s: does not answer", node);
         }

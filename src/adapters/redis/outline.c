@@ -71,18 +71,15 @@ static enum dr_code sample_server(struct redis_store *s, struct redis_node *n, j
     char cursor[PREFIX_BYTES] = "0";
     DR_AUTO(reply) redisReply *r = NULL;
     size_t own = 0;
-    enum dr_code rc = redis_node_use(s, n, err);
-    for (unsigned page = 0; rc == DR_OK && page < PAGES_MAX && own < KEYS_MAX &&
-                            (page == 0 || strcmp(cursor, "0") != 0);
-         page++) {
-        rc = read_page(n, cursor, groups, &own, err);
+    DR_TRY(redis_node_use(s, n, err));
+    for (unsigned page = 0;
+         page < PAGES_MAX && own < KEYS_MAX && (page == 0 || strcmp(cursor, "0") != 0); page++) {
+        DR_TRY(read_page(n, cursor, groups, &own, err));
     }
-    if (rc == DR_OK) {
-        rc = redis_ask(n, &r, err, 1, (const char *[]){"DBSIZE"});
-    }
+    DR_TRY(redis_ask(n, &r, err, 1, (const char *[]){"DBSIZE"}));
     *count += own;
-    *total += rc == DR_OK && r->type == REDIS_REPLY_INTEGER ? (double)r->integer : (double)own;
-    return rc;
+    *total += r->type == REDIS_REPLY_INTEGER ? (double)r->integer : (double)own;
+    return DR_OK;
 }
 
 enum dr_code redis_outline(void *impl, const char *database, json_t *tables, struct dr_err *err)
@@ -95,22 +92,22 @@ enum dr_code redis_outline(void *impl, const char *database, json_t *tables, str
     size_t count = 0;
     double total = 0;
     s->is_planning = true;
-    enum dr_code rc = redis_learn(s, err);
-    const uint32_t servers = rc == DR_OK ? redis_primaries(s, index) : 0;
-    for (uint32_t i = 0; rc == DR_OK && i < servers; i++) {
-        rc = sample_server(s, s->node[index[i]], groups, &count, &total, err);
+    DR_TRY(redis_learn(s, err));
+    const uint32_t servers = redis_primaries(s, index);
+    for (uint32_t i = 0; i < servers; i++) {
+        DR_TRY(sample_server(s, s->node[index[i]], groups, &count, &total, err));
     }
     json_object_foreach(groups, prefix, group)
     {
         const json_int_t seen = add_to(group, SEEN, 0);
-        if (rc == DR_OK && seen >= SHARED_MIN) { /* a rare prefix could be somebody's name */
-            rc = dr_outline_add_table(
+        if (seen >= SHARED_MIN) { /* a rare prefix could be somebody's name */
+            DR_TRY(dr_outline_add_table(
                 tables,
                 json_pack("{s:s, s:s, s:I, s:I, s:I}", "database", "", "name", prefix, "rows",
                           (json_int_t)((double)seen * total / (double)count), "asked",
                           add_to(group, ASKED, 0), "lasting", add_to(group, LASTING, 0)),
-                err);
+                err));
         }
     }
-    return rc;
+    return DR_OK;
 }

@@ -86,16 +86,14 @@ static enum dr_code ask_page(struct redis_store *s, struct redis_node *n, struct
 static enum dr_code receive_page(struct redis_store *s, struct redis_node *n, redisReply **out,
                                  struct dr_err *err)
 {
-    enum dr_code rc = redis_receive(n, false, out, err);
+    DR_TRY(redis_receive(n, false, out, err));
     if (filters_type(s) && redis_is_error(*out, "ERR syntax error")) {
         s->lacks_scan_type = true;
         freeReplyObject(*out);
         *out = NULL;
-        rc = ask_page(s, n, err);
-        DR_TRY(rc);
+        DR_TRY(ask_page(s, n, err));
         DR_TRY(redis_receive(n, false, out, err));
     }
-    DR_TRY(rc);
     const redisReply *r = *out;
     if (redis_is_unknown_command(r)) {
         return dr_fail(err, DR_UNSUPPORTED,
@@ -117,35 +115,39 @@ static bool has_room(const struct dr_budget *budget, const struct dr_batch *batc
            (budget->looked_max == 0 || batch->looked < budget->looked_max);
 }
 
+static enum dr_code read_on(struct redis_store *s, struct redis_node *n,
+                            const struct dr_budget *budget, struct dr_batch *batch,
+                            int64_t start_us, struct dr_err *err)
+{
+    struct redis_pace *pace = redis_pace_of(s, "SCAN");
+    int64_t sent_us = start_us;
+    DR_TRY(ask_page(s, n, err));
+    bool has_next = true;
+    for (int pages = 1; has_next; pages++) {
+        DR_AUTO(reply) redisReply *reply = NULL;
+        DR_TRY(receive_page(s, n, &reply, err));
+        const int64_t now_us = dr_mono_us();
+        batch->looked += pace->keys;
+        redis_pace_note(s, pace, n, pace->keys, now_us - sent_us);
+        sent_us = now_us;
+        has_next = strcmp(s->rest_next, "0") != 0 && pages < PAGES_MAX &&
+                   now_us - start_us < SEARCH_US_MAX &&
+                   has_room(budget, batch, s->rest->count + reply->element[1]->elements);
+        DR_TRY(has_next ? ask_page(s, n, err) : DR_OK);
+        DR_TRY(keep_selected(s, reply->element[1], batch, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *n, const char *cursor,
                               const struct dr_budget *budget, struct dr_batch *batch,
                               struct dr_err *err)
 {
-    struct redis_pace *pace = redis_pace_of(s, "SCAN");
     const int64_t start_us = dr_mono_us();
-    int64_t sent_us = start_us;
     dr_batch_reset(s->rest);
     s->rest_from = s->rest_mark = 0;
     dr_copy_text(s->rest_next, sizeof s->rest_next, cursor);
-    enum dr_code rc = ask_page(s, n, err);
-    bool has_next = true;
-    for (int pages = 1; rc == DR_OK && has_next; pages++) {
-        DR_AUTO(reply) redisReply *reply = NULL;
-        rc = receive_page(s, n, &reply, err);
-        if (rc == DR_OK) {
-            const int64_t now_us = dr_mono_us();
-            batch->looked += pace->keys;
-            redis_pace_note(s, pace, n, pace->keys, now_us - sent_us);
-            sent_us = now_us;
-            has_next = strcmp(s->rest_next, "0") != 0 && pages < PAGES_MAX &&
-                       now_us - start_us < SEARCH_US_MAX &&
-                       has_room(budget, batch, s->rest->count + reply->element[1]->elements);
-            rc = has_next ? ask_page(s, n, err) : DR_OK;
-        }
-        if (rc == DR_OK) {
-            rc = keep_selected(s, reply->element[1], batch, err);
-        }
-    }
+    enum dr_code rc = read_on(s, n, budget, batch, start_us, err);
     if (rc != DR_OK) {
         redis_node_drop(n); /* a page may still be on its way */
     }

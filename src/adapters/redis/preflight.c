@@ -118,21 +118,19 @@ static enum dr_code list_missing(struct redis_store *s, struct redis_node *n, co
         {is_named && s->is_cluster, "cluster|nodes", {"CLUSTER", "NODES"}},
         {is_named && s->is_cluster, "asking", {"ASKING"}},
     };
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof trials / sizeof trials[0]; i++) {
+    for (size_t i = 0; i < sizeof trials / sizeof trials[0]; i++) {
         bool is_fine = true;
         if (trials[i].is_needed) {
-            rc = is_allowed(n, trials[i].words, &is_fine, err);
+            DR_TRY(is_allowed(n, trials[i].words, &is_fine, err));
         }
-        if (rc == DR_OK && trials[i].is_needed && is_fine &&
-            strcmp(trials[i].words[0], "WATCH") == 0) {
-            rc = has_transactions(s, n, &is_fine, err);
+        if (trials[i].is_needed && is_fine && strcmp(trials[i].words[0], "WATCH") == 0) {
+            DR_TRY(has_transactions(s, n, &is_fine, err));
         }
         if (!is_fine) {
             dr_str_addf(out, " +%s", trials[i].right);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, const char *spec,
@@ -177,22 +175,19 @@ static enum dr_code try_command(struct redis_store *s, struct redis_node *n,
     struct redis_call call;
     DR_AUTO(reply) redisReply *reply = NULL;
     redis_call_words(s, &call, name, words);
-    enum dr_code rc = redis_append(n, call.argc, call.argv, call.bytes, err);
-    if (rc == DR_OK) {
-        rc = redis_receive(n, false, &reply, err);
-    }
+    DR_TRY(redis_append(n, call.argc, call.argv, call.bytes, err));
+    DR_TRY(redis_receive(n, false, &reply, err));
     /* A server that does not know the commands for them has no fields that expire. */
     const bool is_optional = dr_starts_with(words[0], "HPEXPIRE");
     if (redis_is_unavailable(reply) && !(is_optional && redis_is_unknown_command(reply))) {
         *missing = words[0];
     }
-    return rc;
+    return DR_OK;
 }
 
-/* The server checks the rights for a command when it queues it, so nothing has to run. */
-static enum dr_code find_missing(struct redis_store *s, struct redis_node *n,
+static enum dr_code try_commands(struct redis_store *s, struct redis_node *n,
                                  const struct dr_item *name, const struct redis_big_type *type,
-                                 const char **missing, struct dr_err *err)
+                                 const char **missing, bool *is_fine, struct dr_err *err)
 {
     static const char *const common[][REDIS_TRIAL_WORDS_MAX] = {
         {"RENAME", REDIS_THE_KEY, REDIS_THE_KEY},
@@ -201,21 +196,27 @@ static enum dr_code find_missing(struct redis_store *s, struct redis_node *n,
         {"PEXPIREAT", REDIS_THE_KEY, "1"},
         {"PERSIST", REDIS_THE_KEY},
     };
+    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++) {
+        DR_TRY(try_command(s, n, name, common[i], missing, err));
+    }
+    for (size_t i = 0; type->trial[i][0] != NULL; i++) {
+        DR_TRY(try_command(s, n, name, type->trial[i], missing, err));
+    }
+    return is_allowed(n, (const char *[]){"DISCARD", NULL}, is_fine, err);
+}
+
+/* The server checks the rights for a command when it queues it, so nothing has to run. */
+static enum dr_code find_missing(struct redis_store *s, struct redis_node *n,
+                                 const struct dr_item *name, const struct redis_big_type *type,
+                                 const char **missing, struct dr_err *err)
+{
     bool is_fine = false;
     enum dr_code rc = is_allowed(n, (const char *[]){"MULTI", NULL}, &is_fine, err);
     if (rc != DR_OK || !is_fine) {
         *missing = "MULTI";
         return rc;
     }
-    for (size_t i = 0; rc == DR_OK && i < sizeof common / sizeof common[0]; i++) {
-        rc = try_command(s, n, name, common[i], missing, err);
-    }
-    for (size_t i = 0; rc == DR_OK && type->trial[i][0] != NULL; i++) {
-        rc = try_command(s, n, name, type->trial[i], missing, err);
-    }
-    if (rc == DR_OK) {
-        rc = is_allowed(n, (const char *[]){"DISCARD", NULL}, &is_fine, err);
-    }
+    rc = try_commands(s, n, name, type, missing, &is_fine, err);
     if (rc != DR_OK || !is_fine) {
         *missing = "DISCARD";
         redis_node_drop(n);
@@ -282,14 +283,13 @@ static enum dr_code find_statistics(struct redis_node *n, const char *pattern, s
     bool has_page = !n->is_proxy;
     for (int i = 0; has_page && !t->is_known && i < SEARCH_PAGES_MAX; i++) {
         DR_AUTO(reply) redisReply *r = NULL;
-        enum dr_code rc = redis_ask(n, &r, err, 6, words);
-        has_page = rc == DR_OK && r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
+        DR_TRY(redis_ask(n, &r, err, 6, words));
+        has_page = r->type == REDIS_REPLY_ARRAY && r->elements == 2 &&
                    r->element[0]->type == REDIS_REPLY_STRING;
         if (has_page) {
             dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
             t->is_known = r->element[1]->elements > 0;
         }
-        DR_TRY(rc);
         if (has_page && strcmp(cursor, "0") == 0) {
             return DR_OK;
         }

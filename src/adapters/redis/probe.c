@@ -16,7 +16,8 @@ static enum dr_code probe_values(struct redis_store *s, const char *node, struct
                                  size_t count, struct dr_tally *tally, struct dr_err *err)
 {
     struct redis_look look = {0};
-    enum dr_code rc = redis_look(s, node, item, count, false, &look, err);
+    DR_TRY(redis_look(s, node, item, count, false, &look, err));
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         const struct redis_value *is = &look.value[i];
         struct redis_value was;

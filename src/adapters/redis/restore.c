@@ -326,19 +326,17 @@ static enum dr_code restore_items(struct redis_restoring *run, const struct dr_i
 static enum dr_code restore_batch(struct redis_restoring *run, struct dr_err *err)
 {
     const struct dr_batch *batch = run->batch;
-    enum dr_code rc = redis_prepare(run->s, run->node, err);
-    if (rc == DR_OK) {
-        rc = redis_pace_listen(run->s, false, err);
-    }
+    DR_TRY(redis_prepare(run->s, run->node, err));
+    DR_TRY(redis_pace_listen(run->s, false, err));
     for (uint32_t i = 0; !run->is_dry_run && i < run->s->node_count; i++) {
         run->s->node[i]->room.promised_bytes = 0;
     }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i += REDIS_GROUP_KEYS) {
+    for (uint64_t i = 0; i < batch->count; i += REDIS_GROUP_KEYS) {
         const uint64_t left = batch->count - i;
         DR_TRY(restore_items(run, &batch->item[i],
                              left < REDIS_GROUP_KEYS ? left : REDIS_GROUP_KEYS, err));
     }
-    return rc == DR_OK ? redis_sentinel_confirm(run->s, err) : rc;
+    return redis_sentinel_confirm(run->s, err);
 }
 
 /* Only keys that have expired since are written again. */
@@ -360,11 +358,9 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
     if (mode == DR_RESTORE_COMPARE) {
         return DR_OK; /* keys have no columns that could differ */
     }
-    enum dr_code rc = range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err);
-    DR_AUTO(free) struct redis_restoring *run = rc == DR_OK ? dr_malloc(sizeof *run) : NULL;
-    if (run == NULL) {
-        return rc != DR_OK ? rc : dr_fail_nomem(err);
-    }
+    DR_TRY(range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err));
+    DR_AUTO(free) struct redis_restoring *run = dr_malloc(sizeof *run);
+    enum dr_code rc = DR_OK;
     run->s = s;
     run->node = range->node;
     run->parts = range->parts;

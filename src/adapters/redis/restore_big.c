@@ -281,22 +281,18 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
     struct building *b = arg;
     DR_AUTO(reply) redisReply *before = NULL;
     DR_AUTO(reply) redisReply *after = NULL;
-    enum dr_code rc = b->raw_bytes > 0 ? check_room(b, err) : DR_OK;
+    DR_TRY(b->raw_bytes > 0 ? check_room(b, err) : DR_OK);
     const bool is_blind = b->n->room.kind == REDIS_ROOM_UNKNOWN;
-    if (rc == DR_OK && is_blind) {
-        rc = redis_ask(b->n, &before, err, 1, size_words);
+    if (is_blind) {
+        DR_TRY(redis_ask(b->n, &before, err, 1, size_words));
     }
-    if (rc == DR_OK) {
-        rc = send_piece(b, piece, err);
-    }
-    if (rc == DR_OK && is_blind) {
-        rc = redis_ask(b->n, &after, err, 1, size_words);
-    }
-    if (rc == DR_OK && is_blind) {
+    DR_TRY(send_piece(b, piece, err));
+    if (is_blind) {
+        DR_TRY(redis_ask(b->n, &after, err, 1, size_words));
         redis_room_note_sizes(b->n, before, after, 0);
     }
     b->raw_bytes += piece.bytes;
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the whole key ---- */
@@ -304,11 +300,12 @@ static enum dr_code write_piece(void *arg, struct dr_span piece, struct dr_err *
 static enum dr_code send_alone(struct building *b, const char *command, struct dr_err *err)
 {
     struct redis_call *call = NULL;
-    enum dr_code rc = redis_ask_each(b->run->s, b->run->node, REDIS_WORDS(command, REDIS_THE_KEY),
-                                     &b->name, 1, &call, err);
-    if (rc == DR_OK && call->reply->type == REDIS_REPLY_ERROR) {
+    DR_TRY(redis_ask_each(b->run->s, b->run->node, REDIS_WORDS(command, REDIS_THE_KEY), &b->name, 1,
+                          &call, err));
+    enum dr_code rc = DR_OK;
+    if (call->reply->type == REDIS_REPLY_ERROR) {
         rc = redis_fail_reply(call->to, call->reply, command, err);
-    } else if (rc == DR_OK && call->to != b->n && strcmp(command, "WATCH") == 0) {
+    } else if (call->to != b->n && strcmp(command, "WATCH") == 0) {
         rc = fail_disturbed(b, err);
     }
     redis_calls_free(call, 1);
@@ -392,20 +389,20 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
     return rc == DR_OK && b->e->state != REDIS_SETTLED ? fail_disturbed(b, err) : rc;
 }
 
+static enum dr_code write_and_publish(struct building *b, struct dr_err *err)
+{
+    DR_TRY(send_alone(b, unlink_command(b), err));
+    DR_TRY(check_room(b, err));
+    enum dr_code rc = redis_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
+    rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
+    DR_TRY(rc);
+    return verify_and_publish(b, err);
+}
+
 static enum dr_code build(struct building *b, struct dr_err *err)
 {
     struct dr_err ignored;
-    enum dr_code rc = send_alone(b, unlink_command(b), err);
-    if (rc == DR_OK) {
-        rc = check_room(b, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_pieces_visit(&b->e->value, b->run->parts, write_piece, b, err);
-        rc = rc == DR_NOT_FOUND ? fail_disturbed(b, err) : rc;
-    }
-    if (rc == DR_OK) {
-        rc = verify_and_publish(b, err);
-    }
+    enum dr_code rc = write_and_publish(b, err);
     if (b->n->c != NULL && send_alone(b, unlink_command(b), &ignored) != DR_OK) {
         redis_node_drop(b->n); /* what is left expires */
     }
@@ -442,9 +439,8 @@ static enum dr_code prepare(struct building *b, struct dr_err *err)
 {
     struct redis_restoring *run = b->run;
     int64_t now_ms = 0;
-    enum dr_code rc = redis_read_clock(run->s, b->n, &now_ms, err);
+    DR_TRY(redis_read_clock(run->s, b->n, &now_ms, err));
     b->horizon_ms = (now_ms == REDIS_CLOCK_UNKNOWN ? dr_wall_now() : now_ms) + TEMPORARY_MS;
-    DR_TRY(rc);
     DR_TRY(measure(b, err));
     if (b->e->state != REDIS_SETTLED) {
         DR_TRY(judge_existing(b, err));
@@ -456,6 +452,24 @@ static enum dr_code prepare(struct building *b, struct dr_err *err)
     return redis_reject_beyond_limits(run, b->e, b->wanted, err);
 }
 
+static enum dr_code restore_key(struct redis_restoring *run, struct redis_entry *e,
+                                struct building *b, struct dr_err *err)
+{
+    const uint64_t number = e->value.big.digest.low;
+    DR_TRY(prepare(b, err));
+    if (e->state == REDIS_SETTLED) {
+        return DR_OK;
+    }
+    if (run->is_dry_run) {
+        DR_TRY(check_room(b, err));
+        b->n->room.promised_bytes += e->memory_bytes;
+        redis_settle(e, &run->tally->restored);
+        return DR_OK;
+    }
+    DR_TRY(redis_temporary_name(run->s, e->item, "restore", number, &b->name, err));
+    return build(b, err);
+}
+
 enum dr_code redis_restore_big(struct redis_restoring *run, struct redis_entry *e,
                                struct dr_err *err)
 {
@@ -464,24 +478,7 @@ enum dr_code redis_restore_big(struct redis_restoring *run, struct redis_entry *
                          .n = e->node,
                          .type = redis_big_type_of(e->value.type, e->value.type_bytes),
                          .arena = dr_arena_create(REDIS_PIECE_BYTES)};
-    const uint64_t number = e->value.big.digest.low;
-    enum dr_code rc = prepare(&b, err);
-    if (rc != DR_OK || e->state == REDIS_SETTLED) {
-        goto out;
-    }
-    if (run->is_dry_run) {
-        rc = check_room(&b, err);
-        if (rc == DR_OK) {
-            b.n->room.promised_bytes += e->memory_bytes;
-            redis_settle(e, &run->tally->restored);
-        }
-        goto out;
-    }
-    rc = redis_temporary_name(run->s, e->item, "restore", number, &b.name, err);
-    if (rc == DR_OK) {
-        rc = build(&b, err);
-    }
-out:
+    enum dr_code rc = restore_key(run, e, &b, err);
     dr_arena_destroy(b.arena);
     return rc == DR_STOPPED && e->state == REDIS_SETTLED ? DR_OK : rc;
 }

@@ -202,8 +202,9 @@ enum dr_code redis_find_taken(struct redis_restoring *run, const struct redis_gr
     for (size_t i = 0; i < g->count; i++) {
         item[i] = *g->entry[i]->item;
     }
-    enum dr_code rc = redis_ask_each(run->s, run->node, REDIS_WORDS("EXISTS", REDIS_THE_KEY), item,
-                                     g->count, &call, err);
+    DR_TRY(redis_ask_each(run->s, run->node, REDIS_WORDS("EXISTS", REDIS_THE_KEY), item, g->count,
+                          &call, err));
+    enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < g->count; i++) {
         const redisReply *r = call[i].reply;
         if (r->type != REDIS_REPLY_INTEGER) {

@@ -68,11 +68,9 @@ static enum dr_code read_without_info(struct redis_node *n, struct dr_err *err)
         room->kind = REDIS_ROOM_UNLIMITED;
         return DR_OK;
     }
-    rc = redis_read_setting(n, "maxmemory-policy", policy, sizeof policy, err);
+    DR_TRY(redis_read_setting(n, "maxmemory-policy", policy, sizeof policy, err));
     room->may_evict = strcmp(policy, "noeviction") != 0;
-    if (rc == DR_OK) {
-        rc = redis_ask(n, &stats, err, 2, (const char *[]){"MEMORY", "STATS"});
-    }
+    rc = redis_ask(n, &stats, err, 2, (const char *[]){"MEMORY", "STATS"});
     if (redis_reply_number(stats, "total.allocated") > 0) {
         room->kind = REDIS_ROOM_LIMITED;
         room->used_bytes = (uint64_t)redis_reply_number(stats, "total.allocated");

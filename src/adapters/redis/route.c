@@ -178,8 +178,7 @@ static enum dr_code route_by_slot(struct redis_store *s, uint32_t slot, struct r
 {
     enum dr_code rc = DR_OK;
     for (int attempt = 0; attempt < 2; attempt++) {
-        rc = s->is_table_fresh ? DR_OK : redis_refresh(s, err);
-        DR_TRY(rc);
+        DR_TRY(s->is_table_fresh ? DR_OK : redis_refresh(s, err));
         if (s->owner[slot] == 0) {
             s->is_table_fresh = false;
             return dr_fail(err, DR_BUSY, "redis: slot %" PRIu32 " has no server now", slot);

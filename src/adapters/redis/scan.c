@@ -605,26 +605,23 @@ enum dr_code redis_scan(void *impl, const struct dr_range *range, const struct d
 static enum dr_code count_keys(struct redis_store *s, const struct dr_range *range,
                                const struct redis_spec *p, uint64_t *rows, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint64_t done = 0; rc == DR_OK && done < range->length;) {
+    for (uint64_t done = 0; done < range->length;) {
         struct dr_item *item = NULL;
         struct picked picked = {0};
         size_t count = 0;
         uint64_t most = range->length - done;
         most = most > PAGE_KEYS ? PAGE_KEYS : most;
         dr_arena_reset(s->scratch);
-        rc = generate(s, p, range->offset + done, (size_t)most, &item, &count, err);
-        if (rc == DR_OK && count == 0) {
+        DR_TRY(generate(s, p, range->offset + done, (size_t)most, &item, &count, err));
+        if (count == 0) {
             break;
         }
-        if (rc == DR_OK) {
-            rc = pick_selected(s, range, p, &(struct dr_budget){.is_check = true}, item, count,
-                               &picked, err);
-        }
+        DR_TRY(pick_selected(s, range, p, &(struct dr_budget){.is_check = true}, item, count,
+                             &picked, err));
         *rows += picked.count;
         done += count;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A scan is counted as it is walked; a key that a resize shows twice counts twice. */
@@ -639,15 +636,14 @@ static enum dr_code count_scan(struct redis_store *s, const struct dr_range *ran
     if (s->is_cluster) { /* what a new primary holds counts too */
         DR_TRY(redis_scan_whole(s, at, err));
     }
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !is_end) {
+    while (!is_end) {
         dr_batch_reset(batch);
-        rc = redis_scan(s, range, &budget, at, batch, err);
-        *rows += rc == DR_OK ? batch->count : 0;
+        DR_TRY(redis_scan(s, range, &budget, at, batch, err));
+        *rows += batch->count;
         is_end = batch->is_end;
         *at = batch->after;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_count(void *impl, const struct dr_range *range, uint64_t *rows_out,

@@ -54,12 +54,11 @@ static enum dr_code cut_hash(struct redis_node *n, const void *key, size_t key_b
     const char *const words[] = {"HSCAN", NULL, cursor, "COUNT", "1000"};
     DR_AUTO(reply) redisReply *page = NULL;
     DR_AUTO(reply) redisReply *reply = NULL;
-    enum dr_code rc = ask_key(n, 5, words, key, key_bytes, &page, err);
-    bool is_page = rc == DR_OK && page->type == REDIS_REPLY_ARRAY && page->elements == 2;
+    DR_TRY(ask_key(n, 5, words, key, key_bytes, &page, err));
+    bool is_page = page->type == REDIS_REPLY_ARRAY && page->elements == 2;
     size_t fields = is_page ? page->element[1]->elements / 2 : 0;
     const char **argv = dr_arena_alloc(scratch, (fields + 2) * sizeof *argv);
     size_t *bytes = dr_arena_alloc(scratch, (fields + 2) * sizeof *bytes);
-    DR_TRY(rc);
     if (fields > 0) {
         argv[0] = "HDEL";
         bytes[0] = 4;
@@ -92,7 +91,6 @@ enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_byte
     const struct way *way = NULL;
     char cursor[24] = "0";
     int turns = 0; /* of HSCAN, from zero to zero: new fields may be written all the time */
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < sizeof ways / sizeof ways[0]; i++) {
         way = strcmp(ways[i].type, type) == 0 ? &ways[i] : way;
     }
@@ -100,21 +98,18 @@ enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_byte
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(65536);
-    for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
+    for (int i = 0; i < ROUNDS_MAX && turns < TURNS_MAX; i++) {
         const char *const words[] = {way->length, NULL};
-        redisReply *reply = NULL;
-        rc = ask_key(n, 2, words, key, key_bytes, &reply, err);
-        long long length = rc == DR_OK ? reply->integer : 0;
-        freeReplyObject(reply);
-        DR_TRY(rc);
+        DR_AUTO(reply) redisReply *reply = NULL;
+        DR_TRY(ask_key(n, 2, words, key, key_bytes, &reply, err));
+        long long length = reply->integer;
         if (length <= 2LL * STEP) {
             break;
         }
-        reply = NULL;
         dr_arena_reset(scratch);
         if (way->argc > 0) {
-            rc = ask_key(n, way->argc, way->cut, key, key_bytes, &reply, err);
-            freeReplyObject(reply);
+            DR_AUTO(reply) redisReply *cut = NULL;
+            DR_TRY(ask_key(n, way->argc, way->cut, key, key_bytes, &cut, err));
         } else if (strcmp(type, "hash") == 0) {
             DR_TRY(cut_hash(n, key, key_bytes, scratch, cursor, sizeof cursor, err));
             turns += strcmp(cursor, "0") == 0;
@@ -122,7 +117,7 @@ enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_byte
             DR_TRY(cut_stream(n, key, key_bytes, length, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code redis_temporary_name(struct redis_store *s, const struct dr_item *item,

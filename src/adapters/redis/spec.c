@@ -141,12 +141,10 @@ enum dr_code redis_spec_use(struct redis_store *s, const char *text, struct redi
         *out = s->spec;
         return DR_OK;
     }
+    DR_TRY(dr_json_parse("job", text, strlen(text), &job, err));
     struct redis_spec *p = dr_calloc(1, sizeof *p);
     p->text = dr_strdup(text);
-    enum dr_code rc = dr_json_parse("job", text, strlen(text), &job, err);
-    if (rc == DR_OK) {
-        rc = read_spec(p, job, err);
-    }
+    enum dr_code rc = read_spec(p, job, err);
     if (rc != DR_OK) {
         redis_spec_destroy(p);
         return rc;

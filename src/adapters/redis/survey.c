@@ -141,25 +141,25 @@ static json_t *slot_ranges(const struct redis_store *s, uint16_t node)
     return ranges;
 }
 
+static enum dr_code look_at_node(struct redis_store *s, struct redis_node *n, struct facts *f,
+                                 struct dr_chunk *chunk, struct dr_err *err)
+{
+    DR_TRY(redis_node_use(s, n, err));
+    f->lacks_info = f->lacks_info || n->lacks_info;
+    f->has_scan = f->has_scan && !n->is_proxy;
+    DR_TRY(redis_check_rights(s, n, f->spec, f->job, f->marked_set, err));
+    if (!n->is_proxy) {
+        DR_TRY(read_size(n, chunk, err));
+        DR_TRY(try_scan(n, &f->has_scan, err));
+    }
+    return f->wants_marked && !s->is_cluster ? read_marked(s, n->name, f, err) : DR_OK;
+}
+
 static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct facts *f,
                                 struct dr_chunk *chunk, struct dr_err *err)
 {
     struct redis_node *n = s->node[index];
-    enum dr_code rc = redis_node_use(s, n, err);
-    if (rc == DR_OK) {
-        f->lacks_info = f->lacks_info || n->lacks_info;
-        f->has_scan = f->has_scan && !n->is_proxy;
-        rc = redis_check_rights(s, n, f->spec, f->job, f->marked_set, err);
-    }
-    if (rc == DR_OK && !n->is_proxy) {
-        rc = read_size(n, chunk, err);
-    }
-    if (rc == DR_OK && !n->is_proxy) {
-        rc = try_scan(n, &f->has_scan, err);
-    }
-    if (rc == DR_OK && f->wants_marked && !s->is_cluster) {
-        rc = read_marked(s, n->name, f, err);
-    }
+    enum dr_code rc = look_at_node(s, n, f, chunk, err);
     if (rc == DR_OK) {
         f->up++;
     } else if (rc == DR_UNREACHABLE) {
@@ -167,10 +167,7 @@ static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct fa
         rc = dr_json_add(f->down, json_string(n->name), err);
     }
     DR_TRY(rc);
-    if (s->is_cluster) {
-        DR_TRY(dr_json_set(f->slots, n->name, slot_ranges(s, index), err));
-    }
-    return DR_OK;
+    return s->is_cluster ? dr_json_set(f->slots, n->name, slot_ranges(s, index), err) : DR_OK;
 }
 
 /* The set's members in order: SSCAN gives them in any. */
@@ -228,19 +225,17 @@ static enum dr_code survey_nodes(struct redis_store *s, struct facts *f, struct 
     *c = (struct dr_collection){.sharding = DR_UNSHARDED, .epoch = 1, .chunk = chunk};
     c->name =
         dr_arena_printf(a, "db%" PRIu32 ".%s", s->db, s->spec->keys.is_general ? "keys" : "stats");
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         const char *name = dr_arena_strdup(a, s->node[index[i]]->name);
         chunk[i] = (struct dr_chunk){.node = name};
         survey->node[survey->node_count++] = name;
-        rc = survey_node(s, index[i], f, &chunk[i], err);
+        DR_TRY(survey_node(s, index[i], f, &chunk[i], err));
         c->rows_total += chunk[i].rows;
     }
     c->rows_matched = c->rows_total;
     c->chunk_count = count;
     survey->collection = c;
     survey->collection_count = 1;
-    DR_TRY(rc);
     if (f->up == 0) {
         return dr_fail(err, DR_UNREACHABLE, "redis: none of %" PRIu32 " servers answers (%s%s)",
                        count, s->node[0]->name, count > 1 ? ", ..." : "");
@@ -267,37 +262,35 @@ static enum dr_code take_census(struct redis_store *s, struct facts *f,
     return rc;
 }
 
+static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const char *spec,
+                                 struct dr_survey *survey, struct dr_err *err)
+{
+    struct redis_spec *p = NULL;
+    DR_TRY(read_wishes(spec, f, err));
+    DR_TRY(redis_spec_use(s, spec, &p, err));
+    DR_TRY(redis_learn(s, err));
+    DR_TRY(survey_nodes(s, f, survey, err));
+    if (f->wants_marked && s->is_cluster) {
+        DR_TRY(read_marked(s, "", f, err));
+    }
+    if (dr_json_get_flag(f->job, "must_exist") && json_array_size(f->down) == 0) {
+        DR_TRY(redis_check_service(s, spec, f->job, err));
+    }
+    if (json_object_get(f->job, "census") != NULL) {
+        DR_TRY(take_census(s, f, survey, err));
+    }
+    return add_extra(s, f, survey, err);
+}
+
 enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                                struct dr_err *err)
 {
     struct redis_store *s = impl;
     struct facts f = {0};
-    struct redis_spec *p = NULL;
     dr_arena_reset(s->scratch);
     s->is_table_fresh = false;
-    enum dr_code rc = read_wishes(spec, &f, err);
     s->is_planning = true;
-    if (rc == DR_OK) {
-        rc = redis_spec_use(s, spec, &p, err);
-    }
-    if (rc == DR_OK) {
-        rc = redis_learn(s, err);
-    }
-    if (rc == DR_OK) {
-        rc = survey_nodes(s, &f, survey, err);
-    }
-    if (rc == DR_OK && f.wants_marked && s->is_cluster) {
-        rc = read_marked(s, "", &f, err);
-    }
-    if (rc == DR_OK && dr_json_get_flag(f.job, "must_exist") && json_array_size(f.down) == 0) {
-        rc = redis_check_service(s, spec, f.job, err);
-    }
-    if (rc == DR_OK && json_object_get(f.job, "census") != NULL) {
-        rc = take_census(s, &f, survey, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_extra(s, &f, survey, err);
-    }
+    enum dr_code rc = gather_facts(s, &f, spec, survey, err);
     s->is_planning = false;
     json_decref(f.census);
     json_decref(f.job);

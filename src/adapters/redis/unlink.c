@@ -134,25 +134,28 @@ static enum dr_code receive_mget(struct stream *st, struct round *r, struct dr_e
     return DR_OK;
 }
 
-/* Where the pace allows it, two rounds take turns, so that the server always has one to work on. */
-static enum dr_code run_stream(struct stream *st, struct dr_err *err)
+static enum dr_code run_rounds(struct stream *st, struct dr_err *err)
 {
     struct round round[2] = {0};
     const size_t rounds = redis_pace_overlaps(st->run->s, st->node) ? 2 : 1;
-    enum dr_code rc = DR_OK;
-    for (size_t turn = 0, idle = 0; rc == DR_OK && idle < rounds; turn++) {
+    for (size_t turn = 0, idle = 0; idle < rounds; turn++) {
         struct round *r = &round[turn % rounds];
         if (r->unlink.keys > 0) {
-            rc = receive_unlink(st, r, err);
+            DR_TRY(receive_unlink(st, r, err));
         }
-        if (rc == DR_OK && r->mget.keys > 0) {
-            rc = receive_mget(st, r, err);
+        if (r->mget.keys > 0) {
+            DR_TRY(receive_mget(st, r, err));
         }
-        if (rc == DR_OK) {
-            rc = send_round(st, r, err);
-        }
+        DR_TRY(send_round(st, r, err));
         idle = r->unlink.keys + r->mget.keys == 0 ? idle + 1 : 0;
     }
+    return DR_OK;
+}
+
+/* Where the pace allows it, two rounds take turns, so that the server always has one to work on. */
+static enum dr_code run_stream(struct stream *st, struct dr_err *err)
+{
+    enum dr_code rc = run_rounds(st, err);
     if (rc != DR_OK) {
         redis_node_drop(st->node);
         st->run->s->is_table_fresh = false;
@@ -179,6 +182,19 @@ static enum dr_code unlink_by_type(struct redis_erase_run *run, struct dr_err *e
     return kept > 0 ? unlink_some(run, all->item, kept, REDIS_KEYS_PER_COMMAND, err) : rc;
 }
 
+static enum dr_code unlink_checked(struct redis_erase_run *run, struct redis_store *s,
+                                   const struct dr_item *first, struct dr_err *err)
+{
+    struct stream st = {.run = run, .pace = redis_pace_of(s, "MGET and UNLINK")};
+    DR_TRY(redis_route(s, run->range->node, redis_slot_of(s, first->key, first->key_len), &st.node,
+                       err));
+    DR_TRY(run_stream(&st, err));
+    if (st.is_refused) {
+        DR_TRY(unlink_by_type(run, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code redis_erase_unlink(struct redis_erase_run *run, struct dr_err *err)
 {
     struct redis_store *s = run->s;
@@ -187,15 +203,7 @@ enum dr_code redis_erase_unlink(struct redis_erase_run *run, struct dr_err *err)
         const size_t most = run->has_log ? 1 : redis_pace_of(s, redis_erase_command(s))->keys;
         return unlink_some(run, first, run->all.count, most, err);
     }
-    struct stream st = {.run = run, .pace = redis_pace_of(s, "MGET and UNLINK")};
-    enum dr_code rc = redis_route(s, run->range->node, redis_slot_of(s, first->key, first->key_len),
-                                  &st.node, err);
-    if (rc == DR_OK) {
-        rc = run_stream(&st, err);
-    }
-    if (rc == DR_OK && st.is_refused) {
-        rc = unlink_by_type(run, err);
-    }
+    enum dr_code rc = unlink_checked(run, s, first, err);
     run->tally->absent = run->all.count - run->tally->erased;
     return rc;
 }

@@ -263,6 +263,13 @@ static enum dr_code read_look(struct redis_store *s, struct redis_look *l, bool 
     return rc;
 }
 
+static enum dr_code exchange_and_read(struct redis_store *s, const char *node,
+                                      struct redis_look *out, bool *again, struct dr_err *err)
+{
+    DR_TRY(redis_exchange(s, node, out->call, out->call_count, NULL, err));
+    return read_look(s, out, again, err);
+}
+
 enum dr_code redis_look(struct redis_store *s, const char *node, const struct dr_item *item,
                         size_t count, bool watch, struct redis_look *out, struct dr_err *err)
 {
@@ -275,10 +282,7 @@ enum dr_code redis_look(struct redis_store *s, const char *node, const struct dr
         out->value = dr_arena_alloc(s->scratch, count * sizeof *out->value);
         memset(out->call, 0, count * CALLS_PER_KEY * sizeof *out->call);
         make_look(s, item, count, watch, out);
-        rc = redis_exchange(s, node, out->call, out->call_count, NULL, err);
-        if (rc == DR_OK) {
-            rc = read_look(s, out, &again, err);
-        }
+        rc = exchange_and_read(s, node, out, &again, err);
         if (rc != DR_OK || again) {
             redis_look_free(out);
         }

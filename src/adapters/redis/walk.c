@@ -185,18 +185,15 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
     static const char *words[] = {"CLUSTER", "NODES"};
     uint16_t primary[REDIS_NODES_MAX];
     uint32_t count = redis_primaries(s, primary);
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         struct redis_node *n = s->node[primary[i]];
         DR_AUTO(reply) redisReply *reply = NULL;
-        rc = redis_node_use(s, n, err);
-        if (rc == DR_OK) {
-            rc = redis_ask(n, &reply, err, 2, words);
+        DR_TRY(redis_node_use(s, n, err));
+        DR_TRY(redis_ask(n, &reply, err, 2, words));
+        if (reply->type != REDIS_REPLY_STRING) {
+            DR_TRY(redis_fail_reply(n, reply, "CLUSTER NODES", err));
         }
-        if (rc == DR_OK && reply->type != REDIS_REPLY_STRING) {
-            rc = redis_fail_reply(n, reply, "CLUSTER NODES", err);
-        }
-        const char *own = rc == DR_OK ? strstr(reply->str, "myself") : NULL;
+        const char *own = strstr(reply->str, "myself");
         size_t length = own == NULL ? 0 : strcspn(own, "\n");
         const char *open = own == NULL ? NULL : strstr(own, " [");
         if (open != NULL && open < own + length && !dr_starts_with(open, " [-")) {
@@ -206,7 +203,7 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
                            n->name, open + 1);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- walking ---- */
@@ -256,21 +253,18 @@ static enum dr_code read_pages(struct redis_store *s, const struct dr_range *ran
 {
     enum { ROUNDS_MAX = 12 };
     dr_mono_ms start = dr_mono_now();
-    enum dr_code rc = DR_OK;
-    for (int i = 0; rc == DR_OK && i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
+    for (int i = 0; i < ROUNDS_MAX && strcmp(at->page, at_end) != 0 &&
                     (i == 0 || !is_spent(budget, batch, start));
          i++) {
         struct redis_node *n = NULL;
-        rc = use_server(s, at, &n, err);
+        DR_TRY(use_server(s, at, &n, err));
         bool has_rest = at->rest_mark != 0 && at->rest_mark == s->rest_mark;
-        if (rc == DR_OK && !has_rest) {
+        if (!has_rest) {
             const uint64_t looked = batch->looked;
-            rc = redis_read_pages(s, n, at->page, budget, batch, err);
+            DR_TRY(redis_read_pages(s, n, at->page, budget, batch, err));
             at->looked += batch->looked - looked;
         }
-        if (rc == DR_OK) {
-            rc = take_rest(s, range, p, budget, at, batch, err);
-        }
+        DR_TRY(take_rest(s, range, p, budget, at, batch, err));
         if (at->rest_mark != 0) {
             break; /* the batch had no room for all keys of the page */
         }
@@ -278,7 +272,7 @@ static enum dr_code read_pages(struct redis_store *s, const struct dr_range *ran
     if (batch->looked < batch->count) {
         batch->looked = batch->count;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* SCAN counts through the hash table with its bits reversed, so the cursor read backwards is the

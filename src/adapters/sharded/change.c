@@ -17,15 +17,14 @@ struct rows {
 static enum dr_code decode(struct sharded_store *s, const struct dr_batch *batch, struct rows *out,
                            struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *schema = batch->schema == NULL ? NULL : json_loads(batch->schema, 0, NULL);
-    enum dr_code rc = dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0),
-                                         s->arena, &out->shape, err);
-    json_decref(schema);
-    if (rc == DR_OK && out->shape.key.count == 0) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: the rows have no key", s->table);
+    DR_TRY(dr_sql_shape_parse(json_array_get(json_object_get(schema, "tables"), 0), s->arena,
+                              &out->shape, err));
+    if (out->shape.key.count == 0) {
+        return dr_fail(err, DR_CORRUPT, "%s: the rows have no key", s->table);
     }
     out->row = dr_arena_alloc(s->arena, (batch->count + 1) * sizeof *out->row);
-    DR_TRY(rc);
     for (uint64_t i = 0; i < batch->count; i++) {
         out->row[i] = (struct dr_sql_row){0};
         dr_sql_row_decode(&out->shape, batch->item[i].value, batch->item[i].value_len, s->arena,
@@ -82,6 +81,15 @@ static enum dr_code delete_keys(const struct erasure *e, struct dr_sqldb *db,
     return DR_OK;
 }
 
+static enum dr_code begin_deletion(const struct erasure *e, struct sharded_copy *c,
+                                   struct dr_err *err)
+{
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_TRY(dr_sql_table_describe(c->node->db, c->schema, c->table, &t, err));
+    DR_TRY(dr_sqldb_begin(c->node->db, err));
+    return delete_keys(e, c->node->db, t, err);
+}
+
 /* Runs inside the first holder's transaction. All copies delete before any of them commits. */
 static enum dr_code erase_copies(void *arg, struct dr_err *err)
 {
@@ -93,18 +101,11 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
     uint32_t begun = 1;
     for (; rc == DR_OK && begun < count; begun++) {
         struct sharded_copy *c = &copy[begun];
-        DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
         rc = sharded_open(s, e->shard, begun, NULL, c, err);
         if (rc != DR_OK) {
             break;
         }
-        rc = dr_sql_table_describe(c->node->db, c->schema, c->table, &t, err);
-        if (rc == DR_OK) {
-            rc = dr_sqldb_begin(c->node->db, err);
-        }
-        if (rc == DR_OK) {
-            rc = delete_keys(e, c->node->db, t, err);
-        }
+        rc = begin_deletion(e, c, err);
     }
     for (uint32_t i = 1; i < begun; i++) {
         if (rc == DR_OK) {
@@ -198,8 +199,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
     uint32_t *shard_of = dr_arena_alloc(s->arena, batch->count * sizeof *shard_of);
     struct dr_item *item = dr_arena_alloc(s->arena, batch->count * sizeof *item);
     DR_TRY(find_shards(s, range->collection, batch, shard_of, err));
-    enum dr_code rc = DR_OK;
-    for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
+    for (uint32_t shard = 0; shard < sharded_count(s); shard++) {
         struct dr_batch part = {.arena = batch->arena, .item = item, .schema = batch->schema};
         struct dr_tally one = {0};
         for (uint64_t i = 0; i < batch->count; i++) {
@@ -207,8 +207,8 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
                 item[part.count++] = batch->item[i];
             }
         }
-        rc = part.count == 0 ? DR_OK : run(s, shard, range, &part, &one, err);
-        for (uint64_t i = 0, k = 0; rc == DR_OK && i < batch->count; i++) {
+        DR_TRY(part.count == 0 ? DR_OK : run(s, shard, range, &part, &one, err));
+        for (uint64_t i = 0, k = 0; i < batch->count; i++) {
             if (shard_of[i] == shard) {
                 batch->item[i] = item[k++];
             }
@@ -222,7 +222,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
         tally->witnesses += one.witnesses;
     }
     /* A copy that was added meanwhile lacks what was written here. All of it can be repeated. */
-    return rc == DR_OK ? sharded_check_map(s, err) : rc;
+    return sharded_check_map(s, err);
 }
 
 /* Rows that a copy has are left as they are. */

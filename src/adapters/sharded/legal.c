@@ -4,21 +4,26 @@
 #include "sql/legal/legal.h"
 #include "adapters/sharded/sharded_private.h"
 
+static enum dr_code count_each_shard(struct sharded_store *s, const json_t *hold, json_t *added,
+                                     struct dr_legal_count *out, struct dr_err *err)
+{
+    DR_TRY(sharded_begin(s, dr_json_get_text(hold, "table"), err));
+    for (uint32_t i = 0; i < sharded_count(s); i++) {
+        struct sharded_copy copy;
+        DR_TRY(sharded_open(s, i, 0, NULL, &copy, err));
+        if (added != NULL && i == 0) {
+            DR_TRY(dr_sql_legal_settle(copy.node->db, copy.schema, copy.table, added, err));
+        }
+        DR_TRY(dr_sql_legal_count(copy.node->db, copy.schema, copy.table, hold, out, err));
+    }
+    return DR_OK;
+}
+
 /* `added` is the hold once more if it is new, and otherwise NULL. */
 static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, json_t *added,
                                  struct dr_legal_count *out, struct dr_err *err)
 {
-    enum dr_code rc = sharded_begin(s, dr_json_get_text(hold, "table"), err);
-    for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
-        struct sharded_copy copy;
-        rc = sharded_open(s, i, 0, NULL, &copy, err);
-        if (rc == DR_OK && added != NULL && i == 0) {
-            rc = dr_sql_legal_settle(copy.node->db, copy.schema, copy.table, added, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_sql_legal_count(copy.node->db, copy.schema, copy.table, hold, out, err);
-        }
-    }
+    enum dr_code rc = count_each_shard(s, hold, added, out, err);
     return sharded_end(s, rc == DR_OK ? sharded_check_map(s, err) : rc, err);
 }
 

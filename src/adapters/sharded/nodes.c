@@ -118,10 +118,17 @@ void sharded_disconnect(struct sharded_store *s)
     }
 }
 
+static enum dr_code connect_node(const char *url, struct sharded_node *n, struct dr_err *err)
+{
+    DR_AUTO(secret) char *primary = NULL;
+    DR_TRY(dr_shard_open(url, &n->store, &primary, err));
+    return dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
+                               : dr_sqldb_open(primary, &n->db, err);
+}
+
 static enum dr_code find_node(struct sharded_store *s, const char *url, struct sharded_node **out,
                               struct dr_err *err)
 {
-    DR_AUTO(secret) char *primary = NULL;
     for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
         if (strcmp((*out)->url, url) == 0) {
             return DR_OK;
@@ -129,11 +136,7 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
     }
     struct sharded_node *n = dr_calloc(1, sizeof *n);
     n->url = dr_strdup(url);
-    enum dr_code rc = dr_shard_open(url, &n->store, &primary, err);
-    if (rc == DR_OK) {
-        rc = dr_url_is_file(url) ? dr_sqldb_open_file(dr_url_file(url), &n->db, err)
-                                 : dr_sqldb_open(primary, &n->db, err);
-    }
+    enum dr_code rc = connect_node(url, n, err);
     if (rc != DR_OK) {
         close_node(n);
         return rc;

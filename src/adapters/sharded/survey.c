@@ -153,16 +153,13 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
 {
     struct sharded_store *s = impl;
     struct sum sum = {.is_known = true};
-    json_t *job = NULL;
-    enum dr_code rc = dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err);
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(dr_json_parse_upto("job", spec, strlen(spec), strlen(spec), &job, err));
     const char *table = dr_json_get_text(job, "table");
-    const char *name =
-        rc == DR_OK && table != NULL ? dr_arena_printf(survey->arena, "main.%s", table) : NULL;
-    json_decref(job);
-    if (name == NULL) {
-        return rc != DR_OK ? rc : dr_fail(err, DR_INPUT, "the request names no table");
+    if (table == NULL) {
+        return dr_fail(err, DR_INPUT, "the request names no table");
     }
-    rc = sharded_begin(s, name, err);
+    enum dr_code rc = sharded_begin(s, dr_arena_printf(survey->arena, "main.%s", table), err);
     if (rc == DR_NOT_FOUND) {
         return dr_fail(err, DR_USAGE,
                        "--url is needed, because %s is not a sharded table of this data folder",
@@ -182,19 +179,24 @@ enum dr_code sharded_survey(void *impl, const char *spec, struct dr_survey *surv
     return rc;
 }
 
+static enum dr_code rehearse_shards(struct sharded_store *s, const struct dr_range *range,
+                                    struct dr_undo_check *check, struct dr_err *err)
+{
+    DR_TRY(sharded_begin(s, range->collection, err));
+    for (uint32_t i = 0; i < sharded_count(s) && check->rehearsed == 0; i++) {
+        struct sharded_copy copy;
+        check->obstacle[0] = check->warning[0] = '\0';
+        DR_TRY(sharded_open(s, i, 0, range, &copy, err));
+        DR_TRY(dr_store_check_undo(copy.node->store, &copy.range, check, err));
+    }
+    return DR_OK;
+}
+
 /* One shard with rows is enough for the rehearsal. */
 enum dr_code sharded_check_undo(void *impl, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    enum dr_code rc = sharded_begin(s, range->collection, err);
-    for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s) && check->rehearsed == 0; i++) {
-        struct sharded_copy copy;
-        rc = sharded_open(s, i, 0, range, &copy, err);
-        check->obstacle[0] = check->warning[0] = '\0';
-        if (rc == DR_OK) {
-            rc = dr_store_check_undo(copy.node->store, &copy.range, check, err);
-        }
-    }
+    enum dr_code rc = rehearse_shards(s, range, check, err);
     return check->is_erased ? sharded_end(s, rc, err) : rc;
 }

@@ -99,21 +99,17 @@ static enum dr_code scan(struct sharded_store *s, const struct dr_range *range,
     }
     /* The other copies are found by the key's values. */
     own.with_values = budget->with_values || (!budget->is_check && sharded_copies(s, s->shard) > 1);
-    enum dr_code rc = sharded_open(s, s->shard, 0, range, &copy, err);
-    if (rc == DR_OK) {
-        rc = dr_store_scan(copy.node->store, &copy.range, &own, &inner, b, err);
+    DR_TRY(sharded_open(s, s->shard, 0, range, &copy, err));
+    DR_TRY(dr_store_scan(copy.node->store, &copy.range, &own, &inner, b, err));
+    if (b->schema != NULL) {
+        DR_TRY(rename_schema(s, s->shard, b, err));
     }
-    if (rc == DR_OK && b->schema != NULL) {
-        rc = rename_schema(s, s->shard, b, err);
-    }
-    if (rc == DR_OK) {
-        rc = write_place(s, s->shard, b, err);
-    }
+    DR_TRY(write_place(s, s->shard, b, err));
     b->is_end = b->is_end && s->shard + 1 == sharded_count(s);
     b->looked = b->count == 0 && b->looked == 0 && !b->is_end ? 1 : b->looked;
     b->scanned = 0;
     /* A replaced copy that still stands would look complete. */
-    return rc == DR_OK && b->is_end ? sharded_check_map(s, err) : rc;
+    return b->is_end ? sharded_check_map(s, err) : DR_OK;
 }
 
 enum dr_code sharded_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
@@ -123,19 +119,24 @@ enum dr_code sharded_scan(void *impl, const struct dr_range *range, const struct
     return sharded_end(impl, rc == DR_OK ? scan(impl, range, budget, from, batch, err) : rc, err);
 }
 
+static enum dr_code sum_rows(struct sharded_store *s, const struct dr_range *range,
+                             uint64_t *rows_out, struct dr_err *err)
+{
+    DR_TRY(sharded_begin(s, range->collection, err));
+    for (uint32_t i = 0; i < sharded_count(s); i++) {
+        struct sharded_copy copy;
+        uint64_t rows = 0;
+        DR_TRY(sharded_open(s, i, 0, range, &copy, err));
+        DR_TRY(dr_store_count(copy.node->store, &copy.range, &rows, err));
+        *rows_out += rows;
+    }
+    return DR_OK;
+}
+
 enum dr_code sharded_count_rows(void *impl, const struct dr_range *range, uint64_t *rows_out,
                                 struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    enum dr_code rc = sharded_begin(s, range->collection, err);
-    for (uint32_t i = 0; rc == DR_OK && i < sharded_count(s); i++) {
-        struct sharded_copy copy;
-        uint64_t rows = 0;
-        rc = sharded_open(s, i, 0, range, &copy, err);
-        if (rc == DR_OK) {
-            rc = dr_store_count(copy.node->store, &copy.range, &rows, err);
-        }
-        *rows_out += rows;
-    }
+    enum dr_code rc = sum_rows(s, range, rows_out, err);
     return sharded_end(s, rc, err);
 }

@@ -147,19 +147,25 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
     return DR_OK;
 }
 
+static enum dr_code put_definition(const struct dr_rows *rows, const struct dr_rows_query *query,
+                                   const char *undo, json_t **files, struct collection *c,
+                                   struct dr_err *err)
+{
+    struct dr_store_command *first = NULL;
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    DR_TRY(dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err));
+    DR_TRY(read_definition(first, a, c, err));
+    if (c->name != NULL && is_wanted(rows, query, c)) {
+        put_metadata(rows, c, files);
+    }
+    return DR_OK;
+}
+
 static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows_query *query,
                                 const char *undo, json_t **files, struct dr_err *err)
 {
-    struct dr_store_command *first = NULL;
     struct collection c = {0};
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
-    enum dr_code rc = dr_store_command_decode(undo, DR_LEGACY_MONGODB, a, &first, err);
-    if (rc == DR_OK) {
-        rc = read_definition(first, a, &c, err);
-    }
-    if (rc == DR_OK && c.name != NULL && is_wanted(rows, query, &c)) {
-        put_metadata(rows, &c, files);
-    }
+    enum dr_code rc = put_definition(rows, query, undo, files, &c, err);
     json_decref(c.options);
     json_decref(c.indexes);
     return rc;

@@ -234,22 +234,25 @@ enum dr_code dr_export_open(struct dr_rows *rows, const struct dr_rows_query *qu
     return DR_OK;
 }
 
+static enum dr_code fill_piece(struct dr_export *x, struct dr_err *err)
+{
+    while (x->at < x->table_count && x->piece.len < PIECE_BYTES) {
+        const struct dr_archived_row *row = NULL;
+        DR_TRY(dr_rows_next(x->rows, &row, err));
+        x->count += row != NULL;
+        DR_TRY(row != NULL ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_export_next(struct dr_export *x, const void **data_out, size_t *bytes_out,
                             struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (x->is_piece_given) {
         dr_str_clear(&x->piece);
     }
     x->is_piece_given = true;
-    while (rc == DR_OK && x->at < x->table_count && x->piece.len < PIECE_BYTES) {
-        const struct dr_archived_row *row = NULL;
-        rc = dr_rows_next(x->rows, &row, err);
-        if (rc == DR_OK) {
-            x->count += row != NULL;
-            rc = row != NULL ? x->format->add(x->state, row, &x->piece, err) : end_table(x, err);
-        }
-    }
+    enum dr_code rc = fill_piece(x, err);
     *data_out = dr_str_text(&x->piece);
     *bytes_out = rc == DR_OK ? x->piece.len : 0;
     return rc;

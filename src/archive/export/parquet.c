@@ -57,7 +57,7 @@ static struct parquet *create(const struct dr_archived_table *table)
     struct parquet *f = dr_calloc(1, sizeof *f);
     f->column = dr_calloc(count, sizeof *f->column);
     f->packer.zstd = ZSTD_createCCtx();
-    if (f->column == NULL || f->packer.zstd == NULL) {
+    if (f->packer.zstd == NULL) {
         destroy(f);
         return NULL;
     }

@@ -271,22 +271,18 @@ enum dr_code dr_data_key_recipients(const struct dr_archive_location *place, jso
     return rc;
 }
 
-enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
-                                const struct dr_public_keys *added, const json_t *removed,
-                                bool *is_changed_out, struct dr_err *err)
+static enum dr_code reseal(const struct dr_archive_location *place,
+                           const struct dr_public_keys *added, const json_t *removed,
+                           struct dr_cipher_key *key, bool *is_changed_out, struct dr_err *err)
 {
-    struct dr_cipher_key key = {0};
     DR_AUTO(json) json_t *before = NULL;
     DR_AUTO(json) json_t *after = json_array();
     size_t unchanged = 0;
-    enum dr_code rc = fetch_entries(place, &before, err);
-    if (rc == DR_OK) {
-        rc = open_entries(place, before, &key, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_entries(&key, added, &after, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(before); i++) {
+    *is_changed_out = false;
+    DR_TRY(fetch_entries(place, &before, err));
+    DR_TRY(open_entries(place, before, key, err));
+    DR_TRY(add_entries(key, added, &after, err));
+    for (size_t i = 0; i < json_array_size(before); i++) {
         json_t *entry = json_array_get(before, i);
         const bool is_added = dr_public_keys_have(added, dr_json_get_string(entry, "key"));
         const bool stays =
@@ -297,11 +293,16 @@ enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
         }
         unchanged += is_added || stays;
     }
-    *is_changed_out = rc == DR_OK &&
-                      (unchanged != json_array_size(before) || unchanged != json_array_size(after));
-    if (*is_changed_out) {
-        rc = store_entries(place, json_incref(after), err);
-    }
+    *is_changed_out = unchanged != json_array_size(before) || unchanged != json_array_size(after);
+    return *is_changed_out ? store_entries(place, json_incref(after), err) : DR_OK;
+}
+
+enum dr_code dr_data_key_reseal(const struct dr_archive_location *place,
+                                const struct dr_public_keys *added, const json_t *removed,
+                                bool *is_changed_out, struct dr_err *err)
+{
+    struct dr_cipher_key key = {0};
+    enum dr_code rc = reseal(place, added, removed, &key, is_changed_out, err);
     dr_cipher_key_wipe(&key);
     return rc;
 }

@@ -222,17 +222,16 @@ static enum dr_code check_extensible(const char *path, off_t *bytes_out, struct 
         rc = dr_fail(err, DR_REFUSED, "%s: has %d keys; remove old ones first", path, DR_KEYS_MAX);
     }
     sodium_memzero(f, sizeof *f);
-    if (rc == DR_OK && (stat(path, &status) != 0 || !S_ISREG(status.st_mode))) {
-        rc = dr_fail(err, DR_REFUSED, "%s: is not a regular file, so no key can be added", path);
+    DR_TRY(rc);
+    if (stat(path, &status) != 0 || !S_ISREG(status.st_mode)) {
+        return dr_fail(err, DR_REFUSED, "%s: is not a regular file, so no key can be added", path);
     }
-    if (rc == DR_OK) {
-        rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
-    }
-    if (rc == DR_OK && (strlen(data) != bytes || strchr(data, '\x1a') != NULL)) {
-        rc = dr_fail(err, DR_REFUSED, "%s: save it as plain UTF-8 before a key is added", path);
+    DR_TRY(dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err));
+    if (strlen(data) != bytes || strchr(data, '\x1a') != NULL) {
+        return dr_fail(err, DR_REFUSED, "%s: save it as plain UTF-8 before a key is added", path);
     }
     *bytes_out = (off_t)bytes;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_key_file_extend(const char *path, struct dr_public_key *out, struct dr_err *err)

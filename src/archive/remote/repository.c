@@ -200,16 +200,10 @@ static enum dr_code remove_below(const struct dr_repository *r, const char *pref
     DR_TRY(remote_check_mine(err));
     for (size_t i = 0; i < list.count; i++) {
         if (remote_is_claim(list.at[i].name) == wants_claims) {
-            x.key[x.count] = dr_arena_printf(list.arena, "%s%s", prefix, list.at[i].name);
-            if (x.key[x.count++] == NULL) {
-                return dr_fail_nomem(err);
-            }
+            x.key[x.count++] = dr_arena_printf(list.arena, "%s%s", prefix, list.at[i].name);
         }
     }
-    if (x.count > 0) {
-        DR_TRY(remote_run(&x.request, err));
-    }
-    return DR_OK;
+    return x.count > 0 ? remote_run(&x.request, err) : DR_OK;
 }
 
 /* A segment's claims go with its folder, so that one which is written anew outranks late pieces. */

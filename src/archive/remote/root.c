@@ -58,25 +58,26 @@ static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *
     return DR_OK;
 }
 
-enum dr_code dr_remote_check(const char *url, struct dr_err *err)
+static enum dr_code check_bucket(const char *url, struct dr_err *err)
 {
     char key[REMOTE_NAME_BYTES];
     const char *const keys[] = {key};
     struct dr_s3 *s3 = NULL;
     DR_AUTO(remote_objects) struct remote_objects list = {0};
     (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
-    enum dr_code rc = remote_client(remote_bucket_of(url), &s3, err);
-    if (rc == DR_OK) { /* first, because some servers create a mistyped bucket when it is written */
-        rc = remote_list(s3, key, true, &list, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err);
-    }
-    if (rc == DR_OK) {
-        const enum dr_code read = read_back(s3, key, err);
-        rc = remote_remove_or_hide(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
-        rc = read == DR_OK ? rc : read;
-    }
+    DR_TRY(remote_client(remote_bucket_of(url), &s3, err));
+    /* first, because some servers create a mistyped bucket when it is written. */
+    DR_TRY(remote_list(s3, key, true, &list, err));
+    DR_TRY(dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err));
+    const enum dr_code read = read_back(s3, key, err);
+    enum dr_code rc =
+        remote_remove_or_hide(s3, keys, 1, remote_limit_ms(0), read == DR_OK ? err : NULL);
+    return read == DR_OK ? rc : read;
+}
+
+enum dr_code dr_remote_check(const char *url, struct dr_err *err)
+{
+    enum dr_code rc = check_bucket(url, err);
     if (rc != DR_OK) {
         dr_wrap(err, "the bucket for archives");
     }
@@ -167,15 +168,13 @@ enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void 
 {
     char root[DR_REMOTE_URL_BYTES];
     struct walk w = {.root = root, .visit = visit, .arg = arg};
-    enum dr_code rc = dr_remote_parse_url(url, root, err);
-    if (rc == DR_OK) {
-        rc = visit_root(&w, err);
-    }
-    char *slash = rc == DR_OK && w.found == 0 ? find_installation(root) : NULL;
+    DR_TRY(dr_remote_parse_url(url, root, err));
+    DR_TRY(visit_root(&w, err));
+    char *slash = w.found == 0 ? find_installation(root) : NULL;
     if (slash == NULL) {
-        return rc;
+        return DR_OK;
     }
     *slash = '\0';
-    rc = remote_client(remote_bucket_of(root), &w.s3, err);
-    return rc == DR_OK ? visit_installation(&w, slash + 1, err) : rc;
+    DR_TRY(remote_client(remote_bucket_of(root), &w.s3, err));
+    return visit_installation(&w, slash + 1, err);
 }

@@ -76,13 +76,11 @@ static struct download *fetch(struct dr_view *v, size_t index, size_t bytes)
     if (*link != NULL) {
         drop(link);
     }
-    struct download *d = dr_malloc(sizeof *d);
     uint8_t *data = dr_try_malloc(bytes);
     if (data == NULL) {
-        dr_free(d);
-        dr_free(data);
         return NULL;
     }
+    struct download *d = dr_malloc(sizeof *d);
     *d = (struct download){.request = {.run = run_download, .s3 = v->segment.s3},
                            .next = v->downloads,
                            .index = index,

@@ -197,27 +197,28 @@ static enum dr_code lock_file(const struct dr_appender *a, struct dr_err *err)
     return failure == 0 ? DR_OK : dr_fail_errno(err, failure, "lock", a->path);
 }
 
+static enum dr_code open_locked(const struct dr_repository *r, const char *name, bool may_create,
+                                struct dr_appender *a, struct dr_err *err)
+{
+    char folder[PATH_BYTES];
+    DR_TRY(may_create ? dr_dir_make(locate_parent(r, name, folder), err) : DR_OK);
+    DR_TRY(dr_file_open(locate(r, name, a->path, sizeof a->path),
+                        O_RDWR | O_APPEND | (may_create ? O_CREAT : 0), &a->fd, err));
+    DR_TRY(lock_file(a, err));
+    if (may_create) {
+        DR_TRY(dr_dir_sync(folder, err));
+        DR_TRY(sync_roots(r, err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code open_file(const struct dr_repository *r, const char *name, bool may_create,
                               struct dr_appender **out, struct dr_err *err)
 {
-    char folder[PATH_BYTES];
     struct dr_appender *a = dr_malloc(sizeof *a);
     *out = NULL;
     a->fd = -1;
-    enum dr_code rc = may_create ? dr_dir_make(locate_parent(r, name, folder), err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = dr_file_open(locate(r, name, a->path, sizeof a->path),
-                          O_RDWR | O_APPEND | (may_create ? O_CREAT : 0), &a->fd, err);
-    }
-    if (rc == DR_OK) {
-        rc = lock_file(a, err);
-    }
-    if (rc == DR_OK && may_create) {
-        rc = dr_dir_sync(folder, err);
-    }
-    if (rc == DR_OK && may_create) {
-        rc = sync_roots(r, err);
-    }
+    enum dr_code rc = open_locked(r, name, may_create, a, err);
     if (rc != DR_OK) {
         close_file(a);
         return rc;

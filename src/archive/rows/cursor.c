@@ -137,6 +137,19 @@ static enum dr_code take_runs(struct dr_rows *r, struct rows_cursor *c)
     return DR_OK;
 }
 
+static enum dr_code take_contents(struct dr_rows *r, struct rows_cursor *c, bool learns,
+                                  struct dr_err *err)
+{
+    DR_TRY(parse_contents(r, c, err));
+    if (!rows_runs_fit(c->contents.run, c->contents.run_count, c->count)) {
+        return DR_CORRUPT;
+    }
+    if (learns) {
+        rows_tables_learn(&r->tables, &c->contents, c->collection);
+    }
+    return take_runs(r, c);
+}
+
 enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, uint64_t n, bool learns,
                               struct dr_err *err)
 {
@@ -144,16 +157,7 @@ enum dr_code rows_cursor_load(struct dr_rows *r, struct rows_cursor *c, uint64_t
     if (c->count == 0) {
         return DR_OK;
     }
-    enum dr_code rc = parse_contents(r, c, err);
-    if (rc == DR_OK && !rows_runs_fit(c->contents.run, c->contents.run_count, c->count)) {
-        rc = DR_CORRUPT;
-    }
-    if (rc == DR_OK && learns) {
-        rc = rows_tables_learn(&r->tables, &c->contents, c->collection, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_runs(r, c);
-    }
+    enum dr_code rc = take_contents(r, c, learns, err);
     if (rc != DR_OK) {
         c->count = 0;
         c->run_count = 0;

@@ -5,9 +5,8 @@
 const struct rows_decoder *const rows_decoders[] = {
     &rows_mongodb_decoder, &rows_redis_decoder, &rows_qdrant_decoder, &rows_objects_decoder, NULL};
 
-enum dr_code rows_make_shape(const char *schema, const char *table,
-                             const struct rows_fixed_column *column, uint32_t column_count,
-                             struct dr_arena *a, struct dr_sql_shape *out, struct dr_err *err)
+void rows_make_shape(const char *schema, const char *table, const struct rows_fixed_column *column,
+                     uint32_t column_count, struct dr_arena *a, struct dr_sql_shape *out)
 {
     const uint32_t key = 0;
     *out = (struct dr_sql_shape){
@@ -17,12 +16,8 @@ enum dr_code rows_make_shape(const char *schema, const char *table,
         .column = dr_arena_alloc(a, column_count * sizeof *out->column),
         .key = {.count = 1, .at = dr_arena_memdup(a, &key, sizeof key)},
     };
-    if (out->key.at == NULL) {
-        return dr_fail_nomem(err);
-    }
     for (uint32_t i = 0; i < column_count; i++) {
         out->column[i] = (struct dr_sql_column){
             .name = column[i].name, .type = column[i].type, .logical = column[i].logical};
     }
-    return DR_OK;
 }

@@ -12,7 +12,5 @@ struct rows_fixed_column {
     enum dr_logical_type logical;
 };
 /* Copies names and columns into the arena. The first column is the key. */
-DR_MUST enum dr_code rows_make_shape(const char *schema, const char *table,
-                                     const struct rows_fixed_column *column, uint32_t column_count,
-                                     struct dr_arena *a, struct dr_sql_shape *out,
-                                     struct dr_err *err);
+void rows_make_shape(const char *schema, const char *table, const struct rows_fixed_column *column,
+                     uint32_t column_count, struct dr_arena *a, struct dr_sql_shape *out);

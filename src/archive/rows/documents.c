@@ -44,7 +44,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
         return dr_fail(err, DR_CORRUPT, "the archive does not name the documents' collection");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_DOCUMENT, .engine = "mongodb"};
-    return rows_make_shape(database, name, columns, COLUMNS, a, &out->shape, err);
+    rows_make_shape(database, name, columns, COLUMNS, a, &out->shape);
+    return DR_OK;
 }
 
 static bool add_key(const struct dr_archive_item *item, struct dr_str *out)
@@ -80,11 +81,11 @@ static enum dr_code create(const json_t *filter, struct rows_keys *hints, void *
                            struct dr_err *err)
 {
     const struct dr_document_ops *ops = find_ops(err);
-    struct state *s = ops == NULL ? NULL : dr_calloc(1, sizeof *s);
     *state_out = NULL;
-    if (s == NULL) {
-        return ops == NULL ? DR_UNSUPPORTED : dr_fail_nomem(err);
+    if (ops == NULL) {
+        return DR_UNSUPPORTED;
     }
+    struct state *s = dr_calloc(1, sizeof *s);
     const struct dr_document_keys ids = {take_key, hints};
     s->ops = ops;
     enum dr_code rc = filter == NULL ? DR_OK : ops->filter_create(filter, &ids, &s->filter, err);

@@ -194,20 +194,17 @@ static enum dr_code pass_segment(struct dr_rows *r, struct rows_segment *s, uint
 {
     struct rows_doubts *d = &r->doubts;
     DR_TRY(rows_cursor_open(r, &r->side, s, err));
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && !*is_over_out && n < s->frames; n++) {
+    for (; !*is_over_out && n < s->frames; n++) {
         const bool is_in_window = d->count < WINDOW_DOUBTS;
         if ((s->flags[n] & (ROWS_FRAME_DAMAGED | ROWS_FRAME_EMPTY)) != 0) {
             continue;
         }
-        rc = rows_cursor_load(r, &r->side, n, false, err);
-        if (rc == DR_OK) {
-            rc = take_frame(r, &r->side, is_in_window, err);
-        }
+        DR_TRY(rows_cursor_load(r, &r->side, n, false, err));
+        DR_TRY(take_frame(r, &r->side, is_in_window, err));
         d->upto = is_in_window ? s->frames_before + n + 1 : d->upto;
         *is_over_out = d->open_count == 0 && d->last_change != s->frames_before + n;
     }
-    return rc;
+    return DR_OK;
 }
 
 /* The window covers only the segments that can hold the table of the cursor's segment. */

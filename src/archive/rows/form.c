@@ -67,7 +67,7 @@ void rows_contents_fini(struct rows_contents *c)
     *c = (struct rows_contents){0};
 }
 
-enum dr_code rows_contents_reset(struct rows_contents *c, size_t runs_max, struct dr_err *err)
+void rows_contents_reset(struct rows_contents *c, size_t runs_max)
 {
     if (c->arena == NULL) {
         c->arena = dr_arena_create(ROWS_ARENA_BYTES);
@@ -79,8 +79,7 @@ enum dr_code rows_contents_reset(struct rows_contents *c, size_t runs_max, struc
     c->run_count = 0;
     c->is_family = false;
     c->is_valid = false;
-    c->run = c->arena == NULL ? NULL : dr_arena_alloc(c->arena, runs_max * sizeof *c->run);
-    return c->run == NULL ? dr_fail_nomem(err) : DR_OK;
+    c->run = dr_arena_alloc(c->arena, runs_max * sizeof *c->run);
 }
 
 static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_t count,
@@ -161,13 +160,11 @@ enum dr_code rows_contents_parse(struct rows_contents *c, const char *schema, co
     dr_str_clear(&c->text);
     dr_str_add(&c->text, schema);
     enum dr_code rc = dr_json_parse_upto("schema", schema, c->text.len, c->text.len, &parsed, err);
-    if (rc == DR_OK) {
-        rc = rows_contents_reset(c, dr_json_get_length(parsed, "sections") + 1, err);
-    }
     if (rc != DR_OK) {
         json_decref(parsed);
         return rc == DR_NOMEM ? rc : dr_fail(err, DR_CORRUPT, "the schema of a frame is not JSON");
     }
+    rows_contents_reset(c, dr_json_get_length(parsed, "sections") + 1);
     c->schema = parsed;
     rc = add_runs(c, context, err);
     c->is_valid = rc == DR_OK;

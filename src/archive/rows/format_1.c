@@ -71,7 +71,8 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
                                struct dr_err *err)
 {
     const json_t *sections = json_object_get(progress, "sections");
-    enum dr_code rc = rows_contents_reset(c, json_array_size(sections) + 1, err);
+    rows_contents_reset(c, json_array_size(sections) + 1);
+    enum dr_code rc = DR_OK;
     c->schema = progress;
     c->is_family = true;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
@@ -170,7 +171,7 @@ enum dr_code rows_contents_guess(struct rows_contents *c, const json_t *context,
                                  const struct dr_archive_item *first, struct dr_err *err)
 {
     json_t *progress = NULL;
-    DR_TRY(rows_contents_reset(c, 1, err));
+    rows_contents_reset(c, 1);
     if (json_object_get(context, "collection") != NULL) {
         return add_collection(c, context, url, first, err);
     }

@@ -32,8 +32,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
     const char *name = json_string_value(schema != NULL ? json_object_get(entry, "table")
                                                         : json_object_get(context, "collection"));
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_KEY, .engine = "redis"};
-    return rows_make_shape("", name == NULL ? "stats" : name, columns, COLUMNS, a, &out->shape,
-                           err);
+    rows_make_shape("", name == NULL ? "stats" : name, columns, COLUMNS, a, &out->shape);
+    return DR_OK;
 }
 
 static bool add_key(const struct dr_archive_item *item, struct dr_str *out)

@@ -78,9 +78,6 @@ static enum dr_code compile_term(const struct rows_table *table, const json_t *j
             .column = table->form[k]->place[column].column,
             .count = term->value_count,
             .literal = dr_arena_alloc(a, (term->value_count + 1) * sizeof(struct rows_literal))};
-        if (m->term[t].literal == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     for (uint32_t i = 0; i < term->value_count; i++) {
         DR_TRY(compile_value(table, t, i, &term->value[i], is_exact(json, term, i), a, err));
@@ -109,27 +106,32 @@ static enum dr_code refuse_dollars(const json_t *filter, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code compile_filter(const struct rows_table *table, const json_t *json,
-                                   struct dr_arena *a, struct dr_err *err)
+static enum dr_code compile_terms(const struct rows_table *table, const json_t *json,
+                                  struct dr_arena *a, struct dr_err *err)
 {
     const struct dr_filter *filter = NULL;
-    enum dr_code rc = refuse_dollars(json, err);
-    if (rc == DR_OK) {
-        rc = dr_filter_parse(json, a, &filter, err);
-    }
-    for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
+    DR_TRY(refuse_dollars(json, err));
+    DR_TRY(dr_filter_parse(json, a, &filter, err));
+    for (size_t k = 0; k < table->form_count; k++) {
         struct rows_match *m = table->form[k]->match;
         m->term = dr_arena_alloc(a, filter->term_count * sizeof *m->term);
     }
-    for (uint32_t t = 0; rc == DR_OK && t < filter->term_count; t++) {
-        rc = compile_term(table, json, &filter->term[t], t, a, err);
+    for (uint32_t t = 0; t < filter->term_count; t++) {
+        DR_TRY(compile_term(table, json, &filter->term[t], t, a, err));
     }
-    for (size_t k = 0; rc == DR_OK && k < table->form_count; k++) {
+    for (size_t k = 0; k < table->form_count; k++) {
         struct rows_form *form = table->form[k];
-        rc = form->match->needs_key || form->has_lent_key
-                 ? DR_OK
-                 : rows_sql_keys_hint(form, form->match, err);
+        if (!form->match->needs_key && !form->has_lent_key) {
+            DR_TRY(rows_sql_keys_hint(form, form->match, err));
+        }
     }
+    return DR_OK;
+}
+
+static enum dr_code compile_filter(const struct rows_table *table, const json_t *json,
+                                   struct dr_arena *a, struct dr_err *err)
+{
+    enum dr_code rc = compile_terms(table, json, a, err);
     return rc == DR_REFUSED ? DR_INPUT : rc;
 }
 

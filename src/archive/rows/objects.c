@@ -37,7 +37,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
         return dr_fail(err, DR_CORRUPT, "the archive does not name the objects' bucket");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_OBJECT, .engine = "s3"};
-    return rows_make_shape("s3", bucket, columns, COLUMNS, a, &out->shape, err);
+    rows_make_shape("s3", bucket, columns, COLUMNS, a, &out->shape);
+    return DR_OK;
 }
 
 static bool add_key(const struct dr_archive_item *item, struct dr_str *out)

@@ -64,15 +64,12 @@ static enum dr_code follow_progress(const struct rows_cursor *c, struct survey *
 static enum dr_code find_first_frame(struct dr_rows *r, struct rows_cursor *c, struct dr_err *err)
 {
     DR_AUTO(json) json_t *progress = NULL;
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = c->segment->frames; rc == DR_OK && c->count == 0 && n-- > 0;) {
-        rc = rows_cursor_read(r, c, n, err);
+    for (uint64_t n = c->segment->frames; c->count == 0 && n-- > 0;) {
+        DR_TRY(rows_cursor_read(r, c, n, err));
     }
-    if (rc == DR_OK) {
-        progress = read_progress(c);
-    }
+    progress = read_progress(c);
     c->segment->first_frame = rows_number(json_object_get(progress, "after"), "first");
-    return rc;
+    return DR_OK;
 }
 
 /* Whether the headers say of each run that it was deleted. */
@@ -253,31 +250,31 @@ static enum dr_code survey_items(struct dr_rows *r, struct dr_err *err)
     r->segment = dr_calloc(1, sizeof *r->segment);
     r->segment_count = 1;
     *r->segment = (struct rows_segment){.known.id = 1, .frames = 1, .flags = dr_calloc(1, 1)};
-    if (r->segment->flags == NULL) {
-        return dr_fail_nomem(err);
-    }
     DR_TRY(rows_cursor_open(r, &r->cursor, r->segment, err));
     DR_TRY(rows_contents_parse(&r->cursor.contents, r->given_schema, NULL, err));
-    DR_TRY(rows_tables_learn(&r->tables, &r->cursor.contents, "", err)); /* also without items */
+    rows_tables_learn(&r->tables, &r->cursor.contents, ""); /* also without items */
     DR_TRY(rows_cursor_load(r, &r->cursor, 0, false, err));
     take_runs(r, &r->cursor);
     return DR_OK;
 }
 
-/* `rc` is the result of the survey. */
-static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **out,
-                           struct dr_err *err)
+static enum dr_code finish_tables(struct dr_rows *r, struct dr_err *err)
 {
     const char *root =
         dr_json_get_string(json_object_get(r->cursor.context, "range"), "collection");
     if (root[0] == '\0') {
         root = dr_json_get_string(json_object_get(r->manifest.facts, "job"), "table");
     }
+    DR_TRY(rows_tables_finish(&r->tables, root, err));
+    return dr_rows_select(r, &(struct dr_rows_query){0}, err);
+}
+
+/* `rc` is the result of the survey. */
+static enum dr_code finish(struct dr_rows *r, enum dr_code rc, struct dr_rows **out,
+                           struct dr_err *err)
+{
     if (rc == DR_OK) {
-        rc = rows_tables_finish(&r->tables, root, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_rows_select(r, &(struct dr_rows_query){0}, err);
+        rc = finish_tables(r, err);
     }
     if (rc != DR_OK) {
         dr_rows_close(r);

@@ -46,7 +46,8 @@ static enum dr_code describe(const json_t *schema, const json_t *context, struct
         return dr_fail(err, DR_CORRUPT, "the archive does not name the points' collection");
     }
     *out = (struct dr_archived_table){.kind = DR_ARCHIVED_POINT, .engine = "qdrant"};
-    return rows_make_shape(database, name, columns, COLUMNS, a, &out->shape, err);
+    rows_make_shape(database, name, columns, COLUMNS, a, &out->shape);
+    return DR_OK;
 }
 
 /* The digits and letters of an id, in lower case. Returns their number; 0 if it cannot be an id. */

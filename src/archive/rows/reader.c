@@ -190,14 +190,13 @@ static enum dr_code enter_frame(struct dr_rows *r, struct rows_segment *s, uint6
     struct rows_walk *w = r->walk;
     const struct rows_cursor *c = &r->cursor;
     bool is_wanted = false;
-    enum dr_code rc = rows_cursor_open(r, &r->cursor, s, err);
-    if (rc == DR_OK) {
-        rc = want_frame(r, n, &is_wanted, err);
+    w->has_frame = false;
+    DR_TRY(rows_cursor_open(r, &r->cursor, s, err));
+    DR_TRY(want_frame(r, n, &is_wanted, err));
+    if (is_wanted) {
+        DR_TRY(rows_cursor_load(r, &r->cursor, n, false, err));
     }
-    if (rc == DR_OK && is_wanted) {
-        rc = rows_cursor_load(r, &r->cursor, n, false, err);
-    }
-    w->has_frame = rc == DR_OK && is_wanted && c->count > 0;
+    w->has_frame = is_wanted && c->count > 0;
     if (w->has_frame) {
         w->item = s->known.id == w->after.step_id && n == w->after.frame ? w->after.item : 0;
         w->run = 0;
@@ -207,7 +206,7 @@ static enum dr_code enter_frame(struct dr_rows *r, struct rows_segment *s, uint6
                                           .archived_at = c->archived_at,
                                           .position = {.step_id = s->known.id, .frame = n}};
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Leaves has_frame false after the last. */

@@ -76,8 +76,7 @@ struct rows_contents {      /* zeroed it is empty */
 };
 void rows_contents_fini(struct rows_contents *c);
 /* Empties it, and makes room for runs. */
-DR_MUST enum dr_code rows_contents_reset(struct rows_contents *c, size_t runs_max,
-                                         struct dr_err *err);
+void rows_contents_reset(struct rows_contents *c, size_t runs_max);
 /* Does nothing for the same text as last time. `context` may be NULL. DR_CORRUPT if the schema is
  * malformed, DR_UNSUPPORTED for an unknown encoding. */
 DR_MUST enum dr_code rows_contents_parse(struct rows_contents *c, const char *schema,
@@ -175,8 +174,8 @@ struct rows_tables { /* zeroed it is empty */
 /* The form with this hash that is known already, or NULL. */
 struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const char *collection);
 /* Copies the forms that are new, and notes their links. */
-DR_MUST enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
-                                       const char *collection, struct dr_err *err);
+void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
+                       const char *collection);
 /* Names and orders the tables. `root` is the job's table in a purge with children, or "". */
 DR_MUST enum dr_code rows_tables_finish(struct rows_tables *t, const char *root,
                                         struct dr_err *err);

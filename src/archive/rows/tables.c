@@ -109,8 +109,7 @@ static void add_links(struct rows_tables *t, struct rows_table *table, const jso
     }
 }
 
-enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
-                               const char *collection, struct dr_err *err)
+void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c, const char *collection)
 {
     t->arena = t->arena != NULL ? t->arena : dr_arena_create(ROWS_ARENA_BYTES);
     for (size_t i = 0; i < c->run_count; i++) {
@@ -118,15 +117,11 @@ enum dr_code rows_tables_learn(struct rows_tables *t, const struct rows_contents
         if (found == NULL || rows_tables_form(t, found->hash, collection) != NULL) {
             continue;
         }
-        struct rows_form *form = t->arena == NULL ? NULL : copy_form(t->arena, found, collection);
-        if (form == NULL) {
-            return dr_fail_nomem(err);
-        }
+        struct rows_form *form = copy_form(t->arena, found, collection);
         join_table(t, form);
         add_links(t, form->table, json_object_get(c->schema, "links"));
         form->table->is_in_family = c->is_family;
     }
-    return DR_OK;
 }
 
 /* ---- names and order ---- */
@@ -140,7 +135,7 @@ static bool has_name(const struct dr_sql_shape *shape, const char *name,
             compare(name + bytes + 1, shape->table, SIZE_MAX / 2) == 0);
 }
 
-static enum dr_code name_tables(struct rows_tables *t, struct dr_err *err)
+static void name_tables(struct rows_tables *t)
 {
     for (size_t i = 0; i < t->count; i++) {
         struct dr_archived_table *table = &t->at[i]->shown;
@@ -152,11 +147,7 @@ static enum dr_code name_tables(struct rows_tables *t, struct dr_err *err)
             is_unique || table->shape.schema[0] == '\0'
                 ? table->shape.table
                 : dr_arena_printf(t->arena, "%s.%s", table->shape.schema, table->shape.table);
-        if (table->shown == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
-    return DR_OK;
 }
 
 /* Whether a parent of the table is among those from `from` on. */
@@ -255,7 +246,8 @@ enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct 
         order_family(t);
         t->at[0]->shown.is_root |= root[0] == '\0';
     }
-    return name_tables(t, err);
+    name_tables(t);
+    return DR_OK;
 }
 
 /* ---- finding ---- */

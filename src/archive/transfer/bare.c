@@ -62,7 +62,7 @@ static enum dr_code read_header(struct dr_archive_location place, int64_t step_i
 static enum dr_code identify(struct dr_archive_location *place, bool *is_archive_out)
 {
     struct dr_manifest manifest;
-    struct dr_archive_objects segments = {0};
+    DR_AUTO(objects) struct dr_archive_objects segments = {0};
     enum dr_code rc = dr_manifest_load(place, &manifest, NULL);
     bool is_known = take_identity(place, manifest.facts);
     dr_manifest_fini(&manifest);
@@ -76,7 +76,6 @@ static enum dr_code identify(struct dr_archive_location *place, bool *is_archive
         is_known = take_identity(place, header);
         *is_archive_out = true;
     }
-    dr_free(segments.at);
     return rc == DR_NOMEM ? rc : DR_OK;
 }
 
@@ -157,7 +156,7 @@ static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, 
 {
     bool is_archive = false;
     struct dr_archive_location place = {.repository = dr_repository_single(path), .op_id = op_id};
-    if (path == NULL || identify(&place, &is_archive) != DR_OK) {
+    if (identify(&place, &is_archive) != DR_OK) {
         return dr_fail_nomem(err);
     }
     if (is_archive) {
@@ -174,19 +173,15 @@ static void make_room(struct dr_bare_archives *list, size_t count)
 static enum dr_code add_repository(struct dr_bare_archives *list, const char *path,
                                    struct dr_err *err)
 {
-    struct dr_archive_objects folders = {0};
+    DR_AUTO(objects) struct dr_archive_objects folders = {0};
     const struct dr_repository root = dr_repository_single(path);
-    enum dr_code rc =
-        path == NULL ? dr_fail_nomem(err) : dr_archive_list_folders(&root, &folders, err);
-    if (rc == DR_OK) {
-        make_room(list, folders.count + 1);
-    }
-    for (size_t i = 0; rc == DR_OK && i < folders.count; i++) {
+    DR_TRY(dr_archive_list_folders(&root, &folders, err));
+    make_room(list, folders.count + 1);
+    for (size_t i = 0; i < folders.count; i++) {
         const int64_t id = folders.at[i].id;
-        rc = add_folder(list, dr_arena_printf(list->arena, "%s/op-%" PRId64, path, id), id, err);
+        DR_TRY(add_folder(list, dr_arena_printf(list->arena, "%s/op-%" PRId64, path, id), id, err));
     }
-    dr_free(folders.at);
-    return rc;
+    return DR_OK;
 }
 
 static int64_t number_in_name(const char *path)

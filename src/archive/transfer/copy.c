@@ -28,6 +28,24 @@ enum dr_code dr_archive_copy_drop(const struct dr_repository *r, struct dr_err *
     return r->ops->remove(r, STAGE "/", err);
 }
 
+static enum dr_code copy_bytes(const struct dr_repository *from, const char *name,
+                               const struct dr_repository *to, struct dr_appender *a,
+                               uint64_t bytes, struct dr_err *err)
+{
+    size_t got = 1;
+    DR_AUTO(free) void *piece = dr_malloc(PIECE_BYTES);
+    DR_TRY(to->ops->resize(a, 0, err));
+    for (uint64_t at = 0; at < bytes && got > 0; at += got) {
+        const size_t wanted = bytes - at < PIECE_BYTES ? (size_t)(bytes - at) : PIECE_BYTES;
+        DR_TRY(from->ops->get(from, name, at, piece, wanted, &got, err));
+        DR_TRY(to->ops->append(a, piece, got, err));
+        if (dr_remote_is_repository(to)) {
+            DR_TRY(to->ops->sync(a, err));
+        }
+    }
+    return to->ops->sync(a, err);
+}
+
 /* An object that grows meanwhile is copied as it was at the start. A bucket ignores the folder's
  * name, and gets a piece with each sync. */
 static enum dr_code copy_object(const struct dr_repository *from, const char *name,
@@ -36,29 +54,10 @@ static enum dr_code copy_object(const struct dr_repository *from, const char *na
     char staged[DR_REPOSITORY_NAME_BYTES];
     struct dr_appender *a = NULL;
     uint64_t bytes = 0;
-    size_t got = 1;
-    DR_AUTO(free) void *piece = dr_malloc(PIECE_BYTES);
     (void)snprintf(staged, sizeof staged, STAGE "%s", strchr(name, '/'));
-    enum dr_code rc = from->ops->stat(from, name, &bytes, err);
-    if (rc == DR_OK) {
-        rc = to->ops->open(to, staged, true, &a, err);
-    }
-    if (rc == DR_OK) {
-        rc = to->ops->resize(a, 0, err);
-    }
-    for (uint64_t at = 0; rc == DR_OK && at < bytes && got > 0; at += got) {
-        const size_t wanted = bytes - at < PIECE_BYTES ? (size_t)(bytes - at) : PIECE_BYTES;
-        rc = from->ops->get(from, name, at, piece, wanted, &got, err);
-        if (rc == DR_OK) {
-            rc = to->ops->append(a, piece, got, err);
-        }
-        if (rc == DR_OK && dr_remote_is_repository(to)) {
-            rc = to->ops->sync(a, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = to->ops->sync(a, err);
-    }
+    DR_TRY(from->ops->stat(from, name, &bytes, err));
+    DR_TRY(to->ops->open(to, staged, true, &a, err));
+    enum dr_code rc = copy_bytes(from, name, to, a, bytes, err);
     to->ops->close(a);
     dr_fault_mark("import.copied");
     return rc;
@@ -101,27 +100,20 @@ enum dr_code dr_archive_copy(const struct dr_archive_location *from, const struc
                              uint64_t spare_bytes, struct dr_err *err)
 {
     char name[DR_REPOSITORY_NAME_BYTES];
-    struct dr_archive_objects segments = {0};
+    DR_AUTO(objects) struct dr_archive_objects segments = {0};
     struct dr_archive_location place = *from;
-    enum dr_code rc = dr_archive_copy_drop(to, err);
-    if (rc == DR_OK) {
-        rc = copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err);
+    DR_TRY(dr_archive_copy_drop(to, err));
+    DR_TRY(copy_object(&from->repository, archive_manifest_name(from->op_id, name), to, err));
+    if (dr_uid_is_encrypted(from->op_uid)) {
+        DR_TRY(copy_object(&from->repository, dr_data_key_name(from->op_id, name), to, err));
     }
-    if (rc == DR_OK && dr_uid_is_encrypted(from->op_uid)) {
-        rc = copy_object(&from->repository, dr_data_key_name(from->op_id, name), to, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_archive_list_segments(from, &segments, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_space(to, &segments, spare_bytes, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < segments.count; i++) {
+    DR_TRY(dr_archive_list_segments(from, &segments, err));
+    DR_TRY(check_space(to, &segments, spare_bytes, err));
+    for (size_t i = 0; i < segments.count; i++) {
         place.step_id = segments.at[i].id;
-        rc = copy_segment(&place, to, err);
+        DR_TRY(copy_segment(&place, to, err));
     }
-    dr_free(segments.at);
-    return rc;
+    return DR_OK;
 }
 
 /* A missing object is fine. */
@@ -138,8 +130,8 @@ static enum dr_code put_whole(const struct dr_archive_location *from, const char
         dr_err_clear(err);
         return DR_OK;
     }
-    DR_AUTO(free) void *data = dr_try_malloc((size_t)bytes + 1);
     DR_TRY(rc);
+    DR_AUTO(free) void *data = dr_try_malloc((size_t)bytes + 1);
     if (data == NULL) {
         return dr_fail_nomem(err);
     }
@@ -150,18 +142,15 @@ static enum dr_code put_whole(const struct dr_archive_location *from, const char
 enum dr_code dr_archive_upload(const struct dr_archive_location *from,
                                const struct dr_repository *to, struct dr_err *err)
 {
-    struct dr_archive_objects segments = {0};
+    DR_AUTO(objects) struct dr_archive_objects segments = {0};
     struct dr_archive_location place = *from;
-    enum dr_code rc = put_whole(from, "key", to, err);
-    if (rc == DR_OK) {
-        rc = dr_archive_list_segments(from, &segments, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < segments.count; i++) {
+    DR_TRY(put_whole(from, "key", to, err));
+    DR_TRY(dr_archive_list_segments(from, &segments, err));
+    for (size_t i = 0; i < segments.count; i++) {
         place.step_id = segments.at[i].id;
-        rc = copy_segment(&place, to, err);
+        DR_TRY(copy_segment(&place, to, err));
     }
-    dr_free(segments.at);
-    return rc == DR_OK ? put_whole(from, "manifest.json", to, err) : rc;
+    return put_whole(from, "manifest.json", to, err);
 }
 
 struct dr_archive_location dr_archive_copy_place(const struct dr_archive_location *from,

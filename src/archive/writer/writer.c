@@ -47,13 +47,29 @@ static enum dr_code write_header(struct dr_archive_writer *w, const char *contex
     return w->ops->append(w->appender, w->record.data, bytes, err);
 }
 
+static enum dr_code fit_file(struct dr_archive_writer *w, const char *context,
+                             const struct dr_archive_summary *found, struct dr_err *err)
+{
+    if (found->torn_bytes > 0) {
+        DR_TRY(w->ops->resize(w->appender, w->length, err));
+    }
+    if (w->length == 0) {
+        DR_TRY(write_header(w, context, err));
+    }
+    if (w->length < found->bytes) {
+        w->length = found->bytes;
+        DR_TRY(w->ops->resize(w->appender, w->length, err));
+    }
+    /* Also what an earlier holder has left in the page cache only. */
+    return w->ops->sync(w->appender, err);
+}
+
 /* Cuts off a torn tail. A file that has lost its end is filled up with zeros instead, so that the
  * acknowledged length never shrinks and the loss stays visible. */
 static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segment *s,
                           const char *context, struct dr_err *err)
 {
     const struct dr_archive_summary *found = &s->summary;
-    enum dr_code rc = DR_OK;
     w->length = s->size - found->torn_bytes;
     w->checksum = found->checksum;
     w->frames = found->frames;
@@ -62,19 +78,7 @@ static enum dr_code adopt(struct dr_archive_writer *w, const struct archive_segm
     w->last_count = last == NULL ? 0 : last->frame.count;
     w->ended_in_doubt =
         last != NULL && !last->is_note_certain && last->frame.verdict == DR_ARCHIVE_UNJUDGED;
-    if (found->torn_bytes > 0) {
-        rc = w->ops->resize(w->appender, w->length, err);
-    }
-    if (rc == DR_OK && w->length == 0) {
-        rc = write_header(w, context, err);
-    }
-    if (rc == DR_OK && w->length < found->bytes) {
-        w->length = found->bytes;
-        rc = w->ops->resize(w->appender, w->length, err);
-    }
-    if (rc == DR_OK) { /* also what an earlier holder has left in the page cache only */
-        rc = w->ops->sync(w->appender, err);
-    }
+    enum dr_code rc = fit_file(w, context, found, err);
     w->synced_length = w->length;
     w->needs_seal = rc == DR_OK && found->frames > 0 && !s->is_sealed;
     return rc;
@@ -145,32 +149,24 @@ static enum dr_code cut_leftover(struct dr_archive_writer *w, struct dr_err *err
     if (!w->has_leftover) {
         return DR_OK;
     }
-    enum dr_code rc = w->ops->resize(w->appender, w->length, err);
-    if (rc == DR_OK) {
-        rc = w->ops->sync(w->appender, err);
-    }
-    w->has_leftover = rc != DR_OK;
-    return rc;
+    DR_TRY(w->ops->resize(w->appender, w->length, err));
+    DR_TRY(w->ops->sync(w->appender, err));
+    w->has_leftover = false;
+    return DR_OK;
 }
 
 /* One write; a test build makes it two, so that a crash between them can be tried. */
 static enum dr_code write_frame(struct dr_archive_writer *w, size_t bytes, struct dr_err *err)
 {
     size_t from = 0;
-    enum dr_code rc = dr_fault_pass("archive.put.begun", err);
+    DR_TRY(dr_fault_pass("archive.put.begun", err));
 #ifdef DROVER_FAULTS
     from = ARCHIVE_RECORD_HEADER_BYTES;
-    if (rc == DR_OK) {
-        rc = w->ops->append(w->appender, w->record.data, from, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("archive.put.half", err);
-    }
+    DR_TRY(w->ops->append(w->appender, w->record.data, from, err));
+    DR_TRY(dr_fault_pass("archive.put.half", err));
 #endif
-    if (rc == DR_OK) {
-        rc = w->ops->append(w->appender, w->record.data + from, bytes - from, err);
-    }
-    return rc == DR_OK ? dr_fault_pass("archive.put.written", err) : rc;
+    DR_TRY(w->ops->append(w->appender, w->record.data + from, bytes - from, err));
+    return dr_fault_pass("archive.put.written", err);
 }
 
 /* Appends the record whose body is in w->record. Only notes are not synced. */

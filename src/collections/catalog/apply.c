@@ -105,23 +105,18 @@ static enum dr_code apply_parsed(struct dr_apply *a, const json_t *entry)
 
 static enum dr_code apply_text(struct dr_apply *a, const char *entry, size_t bytes)
 {
-    json_t *parsed = NULL;
+    DR_AUTO(json) json_t *parsed = NULL;
     enum dr_code rc = bytes > DR_ENTRY_BYTES_MAX
                           ? dr_fail(&a->input_err, DR_INPUT,
                                     "an entry of %zu bytes; at most %d "
                                     "are accepted",
                                     bytes, DR_ENTRY_BYTES_MAX)
                           : dr_entry_parse(entry, bytes, &parsed, &a->input_err);
-    if (rc == DR_NOMEM) {
-        return dr_fail_nomem(a->err);
-    }
     if (rc != DR_OK) {
         dr_apply_refuse(a, DR_INPUT, "entry: %s", a->input_err.msg);
         return DR_OK;
     }
-    rc = apply_parsed(a, parsed);
-    json_decref(parsed);
-    return rc;
+    return apply_parsed(a, parsed);
 }
 
 enum dr_code dr_catalog_apply(const struct dr_catalog *c, uint64_t index, const char *entry,

@@ -172,14 +172,8 @@ enum dr_code dr_apply_delete_collection(struct dr_apply *a)
                         name);
         return DR_OK;
     }
-    enum dr_code rc = keep_aliases(a, name, &aliases);
-    if (rc == DR_OK) {
-        dr_apply_clone(a);
-    }
-    if (rc != DR_OK) {
-        dr_alias_table_unref(aliases);
-        return rc;
-    }
+    DR_TRY(keep_aliases(a, name, &aliases));
+    dr_apply_clone(a);
     dr_catalog_take_out(a->after, at);
     dr_alias_table_unref(dr_apply_after(a)->aliases);
     dr_apply_after(a)->aliases = aliases;

@@ -32,14 +32,8 @@ static bool is_same_peer(const struct dr_peer *a, const struct dr_peer *b)
 static enum dr_code set_peers(struct dr_apply *a, const struct dr_peer *peer, uint32_t count)
 {
     struct dr_peer_table *table = NULL;
-    enum dr_code rc = dr_peer_table_create(peer, count, &table, a->err);
-    if (rc == DR_OK) {
-        dr_apply_clone(a);
-    }
-    if (rc != DR_OK) {
-        dr_peer_table_unref(table);
-        return rc;
-    }
+    DR_TRY(dr_peer_table_create(peer, count, &table, a->err));
+    dr_apply_clone(a);
     dr_peer_table_unref(dr_apply_after(a)->peers);
     dr_apply_after(a)->peers = table;
     return DR_OK;

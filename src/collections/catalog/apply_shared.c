@@ -52,14 +52,8 @@ static enum dr_code freeze_draft(struct dr_apply *a, struct dr_catalog_draft *d,
         return DR_OK;
     }
     d->info.changed_at_index = a->index;
-    enum dr_code rc = dr_draft_freeze(d, old, &made, a->err);
-    if (rc == DR_OK) {
-        dr_apply_clone(a);
-    }
-    if (rc != DR_OK) {
-        dr_collection_unref(made);
-        return rc;
-    }
+    DR_TRY(dr_draft_freeze(d, old, &made, a->err));
+    dr_apply_clone(a);
     dr_catalog_put(a->after, made);
     return DR_OK;
 }

@@ -174,10 +174,9 @@ DR_MUST enum dr_code dr_entry_begin_collection(const struct dr_catalog *c, const
                                                const char *name,
                                                const struct dr_collection_info **info_out,
                                                json_t **out, struct dr_err *err);
-/* Text of the entry, if applying it to `c` now would not be refused. Releases the entry; `rc` other
- * than DR_OK only does that. */
-DR_MUST enum dr_code dr_entry_end(const struct dr_catalog *c, json_t *entry, enum dr_code rc,
-                                  char **out, struct dr_err *err);
+/* Text of the entry, if applying it to `c` now would not be refused. */
+DR_MUST enum dr_code dr_entry_end(const struct dr_catalog *c, const json_t *entry, char **out,
+                                  struct dr_err *err);
 /* Choose peers for `shards` new shards and set entry.peers and entry.placement. `pool` limits the
  * peers when it is not NULL. */
 DR_MUST enum dr_code dr_entry_place(const struct dr_catalog *c, json_t *entry, uint32_t shards,

@@ -65,15 +65,14 @@ static enum dr_code read_shards(struct reading *r, const json_t *keys, const jso
     size_t count = json_array_size(shards);
     struct dr_shard_key *key = dr_arena_alloc(r->arena, (key_count + 1) * sizeof *key);
     r->d.shard = dr_arena_alloc(r->arena, (count + 1) * sizeof *r->d.shard);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < key_count; i++) {
-        rc = dr_shard_key_from_json(json_array_get(keys, i), "keys", &key[i], r->err);
+    for (size_t i = 0; i < key_count; i++) {
+        DR_TRY(dr_shard_key_from_json(json_array_get(keys, i), "keys", &key[i], r->err));
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = read_shard(r, json_array_get(shards, i), key, key_count, i);
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(read_shard(r, json_array_get(shards, i), key, key_count, i));
     }
     r->d.shard_count = (uint32_t)count;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_transfers(struct reading *r, const json_t *transfers)
@@ -141,20 +140,19 @@ static enum dr_code check_head(struct reading *r, const char *name, const char *
                                const char *method)
 {
     struct dr_collection_info *info = &r->d.info;
-    enum dr_code rc = dr_collection_name_check(name, r->err);
-    if (rc == DR_OK &&
-        (!dr_uuid_text_is_good(uuid) || !dr_sharding_method_parse(method, &info->method))) {
-        rc = dr_fail(r->err, DR_INPUT, "invalid uuid or method");
+    DR_TRY(dr_collection_name_check(name, r->err));
+    if (!dr_uuid_text_is_good(uuid) || !dr_sharding_method_parse(method, &info->method)) {
+        return dr_fail(r->err, DR_INPUT, "invalid uuid or method");
     }
-    if (rc == DR_OK && info->vectors != NULL) {
-        rc = dr_extra_check(info->vectors, "vectors", r->err);
+    if (info->vectors != NULL) {
+        DR_TRY(dr_extra_check(info->vectors, "vectors", r->err));
     }
-    if (rc == DR_OK && info->metadata != NULL) {
-        rc = dr_extra_check(info->metadata, "metadata", r->err);
+    if (info->metadata != NULL) {
+        DR_TRY(dr_extra_check(info->metadata, "metadata", r->err));
     }
     info->name = name;
     dr_copy_text(info->uuid, sizeof info->uuid, uuid);
-    return rc;
+    return DR_OK;
 }
 
 /* Numbers and texts of a collection, and its lists for the others to read. */
@@ -361,8 +359,6 @@ enum dr_code dr_catalog_decode(const struct dr_section *section, const char *tex
     enum dr_code rc = parse_text(text, bytes, &object, &why);
     if (rc == DR_OK) {
         c = dr_calloc(1, sizeof *c);
-    }
-    if (rc == DR_OK) {
         c->refs = 1;
         c->section = section;
         rc = read_state(c, object, &why);

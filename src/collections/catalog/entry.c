@@ -38,34 +38,21 @@ static enum dr_code try_entry(const struct dr_catalog *c, const char *text, stru
     return result.code == DR_OK ? DR_OK : dr_fail(err, result.code, "%s", result.message);
 }
 
-enum dr_code dr_entry_end(const struct dr_catalog *c, json_t *entry, enum dr_code rc, char **out,
+enum dr_code dr_entry_end(const struct dr_catalog *c, const json_t *entry, char **out,
                           struct dr_err *err)
 {
+    DR_AUTO(free) char *text = dr_json_text(entry);
     *out = NULL;
-    char *text = NULL;
-    if (rc != DR_OK) {
-        goto out;
-    }
-    text = dr_json_text(entry);
     if (text == NULL) {
-        rc = dr_fail_text(err);
-        goto out;
+        return dr_fail_text(err);
     }
     if (strlen(text) > DR_ENTRY_BYTES_MAX) {
-        rc = dr_fail(err, DR_INPUT, "this needs an entry of %zu bytes; the limit is %d",
-                     strlen(text), DR_ENTRY_BYTES_MAX);
-        goto out;
+        return dr_fail(err, DR_INPUT, "this needs an entry of %zu bytes; the limit is %d",
+                       strlen(text), DR_ENTRY_BYTES_MAX);
     }
-    if (c != NULL) {
-        rc = try_entry(c, text, err);
-    }
-out:
-    json_decref(entry);
-    if (rc != DR_OK) {
-        dr_free(text);
-        return rc;
-    }
+    DR_TRY(c == NULL ? DR_OK : try_entry(c, text, err));
     *out = text;
+    text = NULL;
     return DR_OK;
 }
 
@@ -125,14 +112,11 @@ static enum dr_code keep_rest(json_t *metadata, const json_t *body, const char *
 }
 
 /* Takes the reference of `metadata`, and omits it when it is empty. */
-static enum dr_code set_metadata(json_t *entry, json_t *metadata, enum dr_code rc,
-                                 struct dr_err *err)
+static enum dr_code set_metadata(json_t *entry, json_t *metadata, struct dr_err *err)
 {
-    if (rc != DR_OK || json_object_size(metadata) == 0) {
-        json_decref(metadata);
-        return rc;
-    }
-    return dr_json_set(entry, "metadata", metadata, err);
+    return json_object_size(metadata) == 0
+               ? DR_OK
+               : dr_json_set(entry, "metadata", json_incref(metadata), err);
 }
 
 static const char *const create_fields[] = {
@@ -166,10 +150,9 @@ static enum dr_code fill_create(const struct dr_catalog *c, json_t *entry, const
         (vectors != NULL && json_object_set(entry, "vectors", (json_t *)vectors) != 0)) {
         return dr_fail_text(err);
     }
-    json_t *metadata = json_object();
-    enum dr_code rc = keep_rest(metadata, body, create_fields, false, err);
-    rc = set_metadata(entry, metadata, rc, err);
-    DR_TRY(rc);
+    DR_AUTO(json) json_t *metadata = json_object();
+    DR_TRY(keep_rest(metadata, body, create_fields, false, err));
+    DR_TRY(set_metadata(entry, metadata, err));
     uint32_t placed = method == DR_SHARDING_AUTO ? (uint32_t)shards : 0;
     return dr_entry_place(c, entry, placed, (uint32_t)replicas, NULL, 0, seed, err);
 }
@@ -184,10 +167,11 @@ enum dr_code dr_entry_create_collection(const struct dr_catalog *c, const char *
     if (!dr_uuid_text_is_good(uuid)) {
         return dr_fail(err, DR_INPUT, "uuid: has 1 to 36 letters, digits, hyphens");
     }
+    DR_AUTO(json)
     json_t *entry = json_pack("{s:i, s:s, s:s, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "create_collection", "name", name, "uuid", uuid);
-    enum dr_code rc = entry == NULL ? dr_fail_text(err) : fill_create(c, entry, body, seed, err);
-    return dr_entry_end(c, entry, rc, out, err);
+    DR_TRY(entry == NULL ? dr_fail_text(err) : fill_create(c, entry, body, seed, err));
+    return dr_entry_end(c, entry, out, err);
 }
 
 /* An alias is refused: the caller may mean only the alias, and a deletion cannot be undone. */
@@ -206,13 +190,12 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
     }
     DR_TRY(dr_collection_name_check(name, err));
     bool is_there = dr_catalog_position(c, name, &at);
-    json_t *entry = dr_entry_begin("delete_collection");
-    enum dr_code rc =
-        entry == NULL ? dr_fail_text(err) : dr_json_set(entry, "name", json_string(name), err);
-    if (rc == DR_OK && is_there) {
-        rc = dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err);
+    DR_AUTO(json) json_t *entry = dr_entry_begin("delete_collection");
+    DR_TRY(dr_json_set(entry, "name", json_string(name), err));
+    if (is_there) {
+        DR_TRY(dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err));
     }
-    return dr_entry_end(c, entry, rc, out, err);
+    return dr_entry_end(c, entry, out, err);
 }
 
 static const char *const update_fields[] = {"params", "vectors", NULL};
@@ -247,32 +230,24 @@ static enum dr_code fill_update(json_t *entry, const json_t *body, struct dr_err
                        "shard_number: cannot be changed here; reshard the collection, or create "
                        "another shard key");
     }
-    json_t *metadata = json_object();
-    enum dr_code rc = keep_rest(metadata, body, update_fields, true, err);
-    if (rc == DR_OK) {
-        rc = keep_rest(metadata, params, update_params, true, err);
-    }
-    if (rc == DR_OK) {
-        (void)json_object_del(metadata, "sharding_method"); /* read above, if it was there */
-        (void)json_object_del(metadata, "shard_number");
-    }
-    return set_metadata(entry, metadata, rc, err);
+    DR_AUTO(json) json_t *metadata = json_object();
+    DR_TRY(keep_rest(metadata, body, update_fields, true, err));
+    DR_TRY(keep_rest(metadata, params, update_params, true, err));
+    (void)json_object_del(metadata, "sharding_method"); /* read above, if it was there */
+    (void)json_object_del(metadata, "shard_number");
+    return set_metadata(entry, metadata, err);
 }
 
 enum dr_code dr_entry_update_collection(const struct dr_catalog *c, const char *name,
                                         const json_t *body, char **out, struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
+    DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
-    enum dr_code rc = dr_entry_check_body(body, err);
-    if (rc == DR_OK) {
-        rc = dr_entry_begin_collection(c, "update_collection", name, &info, &entry, err);
-    }
-    if (rc == DR_OK) {
-        rc = fill_update(entry, body, err);
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    DR_TRY(dr_entry_check_body(body, err));
+    DR_TRY(dr_entry_begin_collection(c, "update_collection", name, &info, &entry, err));
+    DR_TRY(fill_update(entry, body, err));
+    return dr_entry_end(c, entry, out, err);
 }
 
 /* An action as it came, with the uuid of the collection that a new alias is to name. */
@@ -315,13 +290,10 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
                        DR_ALIAS_ACTIONS_MAX);
     }
     DR_AUTO(json) json_t *actions = json_array();
-    json_t *entry = dr_entry_begin("aliases");
-    enum dr_code rc = entry == NULL ? dr_fail_text(err) : DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(given); i++) {
-        rc = add_action(c, actions, json_array_get(given, i), err);
+    DR_AUTO(json) json_t *entry = dr_entry_begin("aliases");
+    for (size_t i = 0; i < json_array_size(given); i++) {
+        DR_TRY(add_action(c, actions, json_array_get(given, i), err));
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "actions", json_incref(actions), err);
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    DR_TRY(dr_json_set(entry, "actions", json_incref(actions), err));
+    return dr_entry_end(c, entry, out, err);
 }

@@ -87,35 +87,32 @@ enum dr_code dr_entry_create_key(const struct dr_catalog *c, const char *name, c
                                  uint64_t seed, char **out, struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
+    DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
-    enum dr_code rc = dr_entry_begin_collection(c, "create_key", name, &info, &entry, err);
-    if (rc == DR_OK && info->method == DR_SHARDING_AUTO) {
-        rc = dr_fail(err, DR_INPUT, "Shard Key cannot be created with Auto sharding method");
+    DR_TRY(dr_entry_begin_collection(c, "create_key", name, &info, &entry, err));
+    if (info->method == DR_SHARDING_AUTO) {
+        return dr_fail(err, DR_INPUT, "Shard Key cannot be created with Auto sharding method");
     }
-    if (rc == DR_OK) {
-        rc = fill_create_key(c, info, entry, body, seed, err);
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    DR_TRY(fill_create_key(c, info, entry, body, seed, err));
+    return dr_entry_end(c, entry, out, err);
 }
 
 enum dr_code dr_entry_drop_key(const struct dr_catalog *c, const char *name, const json_t *body,
                                char **out, struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
+    DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
-    enum dr_code rc = dr_entry_begin_collection(c, "drop_key", name, &info, &entry, err);
+    DR_TRY(dr_entry_begin_collection(c, "drop_key", name, &info, &entry, err));
     const json_t *confirm = dr_entry_field(body, "confirm");
-    if (rc == DR_OK) {
-        rc = copy_key(entry, "key", body, "shard_key", true, err);
+    DR_TRY(copy_key(entry, "key", body, "shard_key", true, err));
+    if (confirm != NULL) {
+        if (!json_is_boolean(confirm)) {
+            return dr_fail(err, DR_INPUT, "confirm: expected true or false");
+        }
+        DR_TRY(dr_json_set(entry, "confirm", json_incref((json_t *)confirm), err));
     }
-    if (rc == DR_OK && confirm != NULL) {
-        rc = json_is_boolean(confirm)
-                 ? dr_json_set(entry, "confirm", json_incref((json_t *)confirm), err)
-                 : dr_fail(err, DR_INPUT, "confirm: expected true or false");
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    return dr_entry_end(c, entry, out, err);
 }
 
 /* A peer that does not know the promotion would go on as if nothing had happened. */
@@ -151,19 +148,15 @@ enum dr_code dr_entry_promote(const struct dr_catalog *c, const char *name, cons
                               char **out, struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
+    DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
-    enum dr_code rc = dr_entry_check_body(body, err);
-    if (rc == DR_OK) {
-        rc = dr_entry_begin_collection(c, "promote_to_custom_sharding", name, &info, &entry, err);
+    DR_TRY(dr_entry_check_body(body, err));
+    DR_TRY(dr_entry_begin_collection(c, "promote_to_custom_sharding", name, &info, &entry, err));
+    if (info->method == DR_SHARDING_AUTO) {
+        DR_TRY(check_all_understand(c, err));
     }
-    if (rc == DR_OK && info->method == DR_SHARDING_AUTO) {
-        rc = check_all_understand(c, err);
-    }
-    if (rc == DR_OK) {
-        rc = fill_promote(info, entry, body, err);
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    DR_TRY(fill_promote(info, entry, body, err));
+    return dr_entry_end(c, entry, out, err);
 }
 
 /* --- POST /collections/{name}/cluster --- */
@@ -336,14 +329,13 @@ enum dr_code dr_entry_cluster(const struct dr_catalog *c, const char *name, cons
     if (strcmp(wanted, "promote_to_custom_sharding") == 0) {
         return dr_entry_promote(c, name, k.op, out, err);
     }
-    enum dr_code rc = DR_OK;
     for (size_t i = 0; i < sizeof cluster_ops / sizeof cluster_ops[0]; i++) {
         if (strcmp(cluster_ops[i].name, wanted) == 0) {
-            rc = dr_entry_begin_collection(c, cluster_ops[i].op, name, &k.info, &k.entry, err);
-            if (rc == DR_OK) {
-                rc = cluster_ops[i].fill(&k, err);
-            }
-            return dr_entry_end(c, k.entry, rc, out, err);
+            DR_AUTO(json) json_t *entry = NULL;
+            DR_TRY(dr_entry_begin_collection(c, cluster_ops[i].op, name, &k.info, &entry, err));
+            k.entry = entry;
+            DR_TRY(cluster_ops[i].fill(&k, err));
+            return dr_entry_end(c, entry, out, err);
         }
     }
     return dr_fail(err, DR_UNSUPPORTED, "unknown operation \"%.64s\"", wanted);
@@ -355,37 +347,31 @@ enum dr_code dr_entry_replica_state(const struct dr_catalog *c, const char *name
                                     struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
+    DR_AUTO(json) json_t *entry = NULL;
     *out = NULL;
-    enum dr_code rc = dr_entry_begin_collection(c, "replica_state", name, &info, &entry, err);
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "shard_id", json_integer(shard_id), err);
+    DR_TRY(dr_entry_begin_collection(c, "replica_state", name, &info, &entry, err));
+    DR_TRY(dr_json_set(entry, "shard_id", json_integer(shard_id), err));
+    DR_TRY(dr_json_set(entry, "peer_id", json_integer((json_int_t)peer_id), err));
+    DR_TRY(dr_json_set(entry, "state", json_string(dr_replica_state_name(state)), err));
+    if (from != NULL) {
+        DR_TRY(dr_json_set(entry, "from", json_string(dr_replica_state_name(*from)), err));
     }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "peer_id", json_integer((json_int_t)peer_id), err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_set(entry, "state", json_string(dr_replica_state_name(state)), err);
-    }
-    if (rc == DR_OK && from != NULL) {
-        rc = dr_json_set(entry, "from", json_string(dr_replica_state_name(*from)), err);
-    }
-    return dr_entry_end(c, entry, rc, out, err);
+    return dr_entry_end(c, entry, out, err);
 }
 
 enum dr_code dr_entry_replicas_dead(const struct dr_catalog *c, const char *name, uint64_t peer_id,
                                     json_t *shard_ids, char **out, struct dr_err *err)
 {
     const struct dr_collection_info *info = NULL;
-    json_t *entry = NULL;
-    enum dr_code rc = dr_entry_begin_collection(c, "replicas_dead", name, &info, &entry, err);
-    if (rc == DR_OK &&
-        json_object_update_new(entry, json_pack("{s:i, s:I, s:O}", "v",
+    DR_AUTO(json) json_t *entry = NULL;
+    *out = NULL;
+    DR_TRY(dr_entry_begin_collection(c, "replicas_dead", name, &info, &entry, err));
+    if (json_object_update_new(entry, json_pack("{s:i, s:I, s:O}", "v",
                                                 (int)DR_CATALOG_FORMAT_FOLDERS, "peer_id",
                                                 (json_int_t)peer_id, "shards", shard_ids)) != 0) {
-        rc = dr_fail_text(err);
+        return dr_fail_text(err);
     }
-    return dr_entry_end(c, entry, rc, out, err);
+    return dr_entry_end(c, entry, out, err);
 }
 
 static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out, struct dr_err *err)
@@ -401,18 +387,21 @@ static enum dr_code make_peer(const struct dr_peer *p, bool is_news, char **out,
         return dr_fail(err, DR_INPUT, "peer %" PRIu64 ": addresses and version are UTF-8 text",
                        p->id);
     }
+    DR_AUTO(json)
     json_t *entry =
         json_pack("{s:i, s:s, s:I, s:s, s:s, s:I, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                   "peer", "id", (json_int_t)p->id, "uri", p->uri, "raft", p->raft, "format",
                   (json_int_t)p->format, "version", p->version);
-    enum dr_code rc = entry == NULL ? dr_fail_text(err) : DR_OK;
-    if (rc == DR_OK && p->store[0] != '\0') {
-        rc = dr_json_set(entry, "store", json_string(p->store), err);
+    if (entry == NULL) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK && is_news) {
-        rc = dr_json_set(entry, "listed", json_true(), err);
+    if (p->store[0] != '\0') {
+        DR_TRY(dr_json_set(entry, "store", json_string(p->store), err));
     }
-    return dr_entry_end(NULL, entry, rc, out, err);
+    if (is_news) {
+        DR_TRY(dr_json_set(entry, "listed", json_true(), err));
+    }
+    return dr_entry_end(NULL, entry, out, err);
 }
 
 enum dr_code dr_entry_peer(const struct dr_peer *p, char **out, struct dr_err *err)
@@ -429,17 +418,19 @@ enum dr_code dr_entry_remove_peer(const struct dr_catalog *c, uint64_t id, bool 
                                   char **out, struct dr_err *err)
 {
     *out = NULL;
+    DR_AUTO(json)
     json_t *entry = json_pack("{s:i, s:s, s:I, s:b}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op",
                               "remove_peer", "id", (json_int_t)id, "force", (int)is_forced);
-    return dr_entry_end(c, entry, DR_OK, out, err);
+    return dr_entry_end(c, entry, out, err);
 }
 
 enum dr_code dr_entry_folder(uint64_t peer_id, const struct dr_folder *folder, char **out,
                              struct dr_err *err)
 {
+    DR_AUTO(json)
     json_t *entry =
         json_pack("{s:i, s:s, s:I, s:I, s:I, s:I}", "v", (int)DR_CATALOG_FORMAT_FOLDERS, "op",
                   "folder", "id", (json_int_t)peer_id, "cluster", (json_int_t)folder->cluster_id,
                   "folder", (json_int_t)folder->id, "generation", (json_int_t)folder->generation);
-    return dr_entry_end(NULL, entry, DR_OK, out, err);
+    return dr_entry_end(NULL, entry, out, err);
 }

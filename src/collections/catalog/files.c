@@ -249,15 +249,13 @@ static enum dr_code drop_collection(const char *root, const char *name, uint64_t
 {
     struct folder_facts facts = {0};
     DR_AUTO(free) char *folder = join_path(root, name);
-    enum dr_code rc = DR_OK;
     if (access(folder, F_OK) != 0) {
-        goto out;
+        return DR_OK;
     }
-    rc = read_folder(folder, &facts, err);
+    enum dr_code rc = read_folder(folder, &facts, err);
     if (rc == DR_OK && facts.log_index <= index) {
         rc = drop_folder(root, folder, err);
     }
-out:
     forget_facts(&facts);
     return rc;
 }

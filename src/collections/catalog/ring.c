@@ -177,28 +177,22 @@ enum dr_code dr_ring_create(const uint32_t *shard_id, uint32_t count, struct dr_
         return dr_fail(err, DR_INPUT, "the ring has %u shards; the limit is %u", count,
                        UINT32_MAX / DR_RING_NODES_PER_SHARD - 1);
     }
-    enum dr_code rc = DR_OK;
     struct dr_ring *r = dr_calloc(1, sizeof *r);
     r->shard_count = count;
     if (count == 1) {
         r->only_shard_id = shard_id[0];
     }
-    if (count <= 1) {
-        goto out;
-    }
-    r->shard_id = dr_memdup(shard_id, (size_t)count * sizeof *shard_id);
-    qsort(r->shard_id, count, sizeof *r->shard_id, compare_ids);
-    for (uint32_t i = 1; i < count; i++) {
-        if (r->shard_id[i] == r->shard_id[i - 1]) {
-            rc = dr_fail(err, DR_INPUT, "shard %u is listed twice for a ring", r->shard_id[i]);
-            goto out;
+    if (count > 1) {
+        r->shard_id = dr_memdup(shard_id, (size_t)count * sizeof *shard_id);
+        qsort(r->shard_id, count, sizeof *r->shard_id, compare_ids);
+        for (uint32_t i = 1; i < count; i++) {
+            const uint32_t id = r->shard_id[i];
+            if (id == r->shard_id[i - 1]) {
+                dr_ring_destroy(r);
+                return dr_fail(err, DR_INPUT, "shard %u is listed twice for a ring", id);
+            }
         }
-    }
-    build_ring(r);
-out:
-    if (rc != DR_OK) {
-        dr_ring_destroy(r);
-        return rc;
+        build_ring(r);
     }
     *out = r;
     return DR_OK;

@@ -105,15 +105,11 @@ static enum dr_code read_fallback(const json_t *j, struct dr_selector *s, struct
     dr_jr_init(&r, j, "shard_key", err);
     (void)dr_jr_any(&r, "target", true, &target);
     (void)dr_jr_any(&r, "fallback", true, &fallback);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK) {
-        rc = add_key(target, s, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_shard_key_from_json(fallback, "shard_key.fallback", &s->fallback, err);
-    }
-    s->has_fallback = rc == DR_OK;
-    return rc;
+    DR_TRY(dr_jr_finish(&r));
+    DR_TRY(add_key(target, s, err));
+    DR_TRY(dr_shard_key_from_json(fallback, "shard_key.fallback", &s->fallback, err));
+    s->has_fallback = true;
+    return DR_OK;
 }
 
 enum dr_code dr_selector_from_json(const json_t *j, struct dr_arena *a, struct dr_selector *out,
@@ -282,12 +278,12 @@ enum dr_code dr_route_point(const struct dr_collection_info *c, const struct dr_
     DR_TRY(choose(c, s, is_write, &choice, err));
     uint64_t hash = dr_point_hash(id);
     uint32_t rings = choice.is_all ? c->key_ring_count : choice.count;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < rings; i++) {
-        rc = add_owner(c, choice.is_all ? &c->key_ring[i] : choice.one[i], hash, is_write, &t, err);
+    for (uint32_t i = 0; i < rings; i++) {
+        DR_TRY(
+            add_owner(c, choice.is_all ? &c->key_ring[i] : choice.one[i], hash, is_write, &t, err));
     }
-    *count_out = rc == DR_OK ? t.count : 0;
-    return rc;
+    *count_out = t.count;
+    return DR_OK;
 }
 
 enum dr_code dr_route_all(const struct dr_collection_info *c, const struct dr_selector *s,
@@ -299,10 +295,9 @@ enum dr_code dr_route_all(const struct dr_collection_info *c, const struct dr_se
     *count_out = 0;
     DR_TRY(choose(c, s, is_write, &choice, err));
     uint32_t rings = choice.is_all ? c->key_ring_count : choice.count;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < rings; i++) {
-        rc = add_all(c, choice.is_all ? &c->key_ring[i] : choice.one[i], is_write, &t, err);
+    for (uint32_t i = 0; i < rings; i++) {
+        DR_TRY(add_all(c, choice.is_all ? &c->key_ring[i] : choice.one[i], is_write, &t, err));
     }
-    *count_out = rc == DR_OK ? t.count : 0;
-    return rc;
+    *count_out = t.count;
+    return DR_OK;
 }

@@ -39,13 +39,9 @@ enum dr_code dr_alias_table_create(const struct dr_alias *alias, uint32_t count,
     for (uint32_t i = 1; i < count; i++) {
         if (strcmp(t->alias[i].name, t->alias[i - 1].name) == 0) {
             rc = dr_fail(err, DR_INPUT, "the alias `%s` is listed twice", t->alias[i].name);
-            goto out;
+            dr_alias_table_unref(t);
+            return rc;
         }
-    }
-out:
-    if (rc != DR_OK) {
-        dr_alias_table_unref(t);
-        return rc;
     }
     *out = t;
     return DR_OK;
@@ -96,18 +92,13 @@ enum dr_code dr_catalog_create(const struct dr_section *section, struct dr_catal
                                struct dr_err *err)
 {
     *out = NULL;
-    struct dr_catalog *c = dr_calloc(1, sizeof *c);
+    DR_AUTO(catalog) struct dr_catalog *c = dr_calloc(1, sizeof *c);
     c->refs = 1;
     c->section = section;
-    enum dr_code rc = dr_alias_table_create(NULL, 0, &c->aliases, err);
-    if (rc == DR_OK) {
-        rc = dr_peer_table_create(NULL, 0, &c->peers, err);
-    }
-    if (rc != DR_OK) {
-        dr_catalog_unref(c);
-        return rc;
-    }
+    DR_TRY(dr_alias_table_create(NULL, 0, &c->aliases, err));
+    DR_TRY(dr_peer_table_create(NULL, 0, &c->peers, err));
     *out = c;
+    c = NULL;
     return DR_OK;
 }
 

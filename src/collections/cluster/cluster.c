@@ -61,9 +61,6 @@ static enum dr_code copy_config(struct dr_cluster *c, const struct dr_cluster_co
     copy_if(&c->raft_listen, config->raft_listen);
     copy_uri(&c->api_uri, config->api_uri == NULL ? "" : config->api_uri);
     copy_uri(&c->join_uri, config->join_uri);
-    if (config->peer_token != NULL && c->authorization == NULL) {
-        return dr_fail_nomem(err);
-    }
     return DR_OK;
 }
 
@@ -142,6 +139,24 @@ static void init_locks(struct dr_cluster *c)
     }
 }
 
+static enum dr_code start_parts(struct dr_cluster *c, const struct dr_cluster_config *config,
+                                struct dr_err *err)
+{
+    DR_TRY(copy_config(c, config, err));
+    DR_TRY(dr_dir_make(c->dir, err));
+    const struct shard_place place = {
+        .dir = c->dir, .store = config->points_store, .peer_id = c->id, .log = c->log};
+    DR_TRY(dr_shards_init(&c->shards, &place, err));
+    if (c->is_distributed) {
+        DR_TRY(dr_bootstrap_check(c, config, err));
+    }
+    DR_TRY(start_node(c, config, err));
+    DR_TRY(dr_journal_open(&c->shards, c->dir, err)); /* the node holds the folder's lock now */
+    dr_promotions_load(c);
+    announce_alone(c);
+    return start_keeper(c, err);
+}
+
 enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
                                     const struct cluster_tuning *tuning, struct dr_cluster **out,
                                     struct dr_err *err)
@@ -153,29 +168,7 @@ enum dr_code dr_cluster_start_tuned(const struct dr_cluster_config *config,
     }
     init_locks(c);
     atomic_store(&c->write_stamp, dr_random() >> 2);
-    enum dr_code rc = copy_config(c, config, err);
-    if (rc == DR_OK) {
-        rc = dr_dir_make(c->dir, err);
-    }
-    if (rc == DR_OK) {
-        const struct shard_place place = {
-            .dir = c->dir, .store = config->points_store, .peer_id = c->id, .log = c->log};
-        rc = dr_shards_init(&c->shards, &place, err);
-    }
-    if (rc == DR_OK && c->is_distributed) {
-        rc = dr_bootstrap_check(c, config, err);
-    }
-    if (rc == DR_OK) {
-        rc = start_node(c, config, err);
-    }
-    if (rc == DR_OK) { /* the node holds the folder's lock now */
-        rc = dr_journal_open(&c->shards, c->dir, err);
-    }
-    if (rc == DR_OK) {
-        dr_promotions_load(c);
-        announce_alone(c);
-        rc = start_keeper(c, err);
-    }
+    enum dr_code rc = start_parts(c, config, err);
     if (rc != DR_OK) {
         dr_cluster_stop(c);
         return rc;

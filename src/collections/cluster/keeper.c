@@ -30,8 +30,7 @@ static void try_join(struct dr_cluster *c)
     if (c->is_joined || c->join_uri == NULL || dr_mono_now() < c->join_at) {
         return;
     }
-    enum dr_code rc = dr_member_join(c, &err);
-    if (rc == DR_OK) {
+    if (dr_member_join(c, &err) == DR_OK) {
         c->is_joined = true;
         dr_log(c->log, DR_LOG_INFO, "joined the cluster", "peer=%llu through=%s",
                (unsigned long long)c->id, c->join_uri);

@@ -60,10 +60,17 @@ static enum dr_code find_lost(struct dr_cluster *c, struct election *e, struct d
     return rc;
 }
 
+static enum dr_code await_leader(struct dr_cluster *c, struct dr_err *err)
+{
+    uint64_t leader = 0;
+    DR_TRY(dr_node_wait_leader(c->node, DR_CLUSTER_TIMEOUT_MS, &leader, err));
+    return dr_member_sync(
+        c, err); /* the leader may be one that is gone, until a quorum has confirmed it */
+}
+
 static enum dr_code elect(struct dr_cluster *c, const struct dr_cluster_caller *who,
                           struct election *e, struct dr_err *err)
 {
-    uint64_t leader = 0;
     dr_node_status(c->node, &e->status);
     if (e->status.is_abstaining || !e->status.is_voter) {
         return dr_fail(err, DR_REFUSED, "this peer cannot lead: ask one that has kept its folder");
@@ -72,10 +79,7 @@ static enum dr_code elect(struct dr_cluster *c, const struct dr_cluster_caller *
     dr_log(c->log, DR_LOG_WARN, "forcing an election", "audit=yes lost_folders=%u by=%s",
            e->lost_count, who->who == NULL ? "unknown" : who->who);
     dr_node_waive_votes(c->node, e->lost, e->lost_count);
-    enum dr_code rc = dr_node_wait_leader(c->node, DR_CLUSTER_TIMEOUT_MS, &leader, err);
-    if (rc == DR_OK) { /* the leader may be one that is gone, until a quorum has confirmed it */
-        rc = dr_member_sync(c, err);
-    }
+    enum dr_code rc = await_leader(c, err);
     dr_node_waive_votes(c->node, NULL, 0);
     if (rc != DR_OK) {
         dr_wrap(err, "this peer was not elected; try another intact peer, whose log may be newer");
@@ -92,8 +96,7 @@ void dr_cluster_force_election(struct dr_cluster *c, const struct dr_cluster_cal
         return;
     }
     DR_AUTO(free) struct election *e = dr_calloc(1, sizeof *e);
-    enum dr_code rc = elect(c, who, e, &err);
-    if (rc == DR_OK) {
+    if (elect(c, who, e, &err) == DR_OK) {
         dr_reply_true(reply);
     } else {
         dr_reply_err(reply, &err);

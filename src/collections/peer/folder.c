@@ -232,19 +232,16 @@ static bool is_due(struct dr_cluster *c)
 enum dr_code dr_folder_register(struct dr_cluster *c, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
-    struct dr_catalog *cat = dr_cluster_catalog(c);
+    DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_peer *self = dr_catalog_peer(cat, c->id);
     if (are_different(c->folder.cluster_id, dr_catalog_cluster_id(cat))) {
         rc = fail_foreign(c, err);
         dr_node_abort(c->node, err);
     } else if (self != NULL && is_due(c) &&
                dr_catalog_all_understand(cat, DR_CATALOG_FORMAT_FOLDERS)) {
-        rc = next_generation(c, cat, &self->folder, err);
+        DR_TRY(next_generation(c, cat, &self->folder, err));
     }
-    dr_catalog_unref(cat);
     DR_TRY(rc);
-    cat = dr_cluster_catalog(c);
-    rc = save(c, cat, err);
-    dr_catalog_unref(cat);
-    return rc;
+    DR_AUTO(catalog) struct dr_catalog *now = dr_cluster_catalog(c);
+    return save(c, now, err);
 }

@@ -79,25 +79,17 @@ static enum dr_code restore_snapshot(void *arg, uint64_t index, const char *text
                                      struct dr_err *err)
 {
     struct catalog_machine *m = arg;
-    struct dr_catalog *next = NULL;
+    DR_AUTO(catalog) struct dr_catalog *next = NULL;
     DR_TRY(dr_catalog_decode(m->section, text, bytes, &next, err));
-    enum dr_code rc = DR_OK;
     if (dr_catalog_index(next) > index) {
-        rc = dr_fail(err, DR_CORRUPT, "the snapshot of entry %llu holds a state of entry %llu",
-                     (unsigned long long)index, (unsigned long long)dr_catalog_index(next));
-        goto out;
+        return dr_fail(err, DR_CORRUPT, "the snapshot of entry %llu holds a state of entry %llu",
+                       (unsigned long long)index, (unsigned long long)dr_catalog_index(next));
     }
-    rc = dr_catalog_check_compatible(m->state, next, err);
-    if (rc == DR_OK) {
-        rc = dr_catalog_write_files(m->dir, NULL, next, err);
-    }
-    if (rc == DR_OK) {
-        show_state(m, next);
-        next = NULL;
-    }
-out:
-    dr_catalog_unref(next);
-    return rc;
+    DR_TRY(dr_catalog_check_compatible(m->state, next, err));
+    DR_TRY(dr_catalog_write_files(m->dir, NULL, next, err));
+    show_state(m, next);
+    next = NULL;
+    return DR_OK;
 }
 
 static void destroy_machine(void *arg)

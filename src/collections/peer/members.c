@@ -75,6 +75,18 @@ static bool is_member(struct dr_cluster *c)
     return is_in;
 }
 
+static enum dr_code judge_join(struct dr_cluster *c, struct peer_call *call, struct dr_err *err)
+{
+    DR_TRY(dr_peers_judge(call, err));
+    enum dr_code code = DR_UNKNOWN;
+    const char *message = dr_json_get_text(call->reply.result, "message");
+    (void)dr_code_parse(dr_json_get_text(call->reply.result, "code"), &code);
+    if (code != DR_OK) {
+        DR_TRY(dr_fail(err, code, "%s refused: %s", c->join_uri, message == NULL ? "" : message));
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)
 {
     struct dr_peer self;
@@ -91,15 +103,7 @@ enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)
         return dr_fail_text(err);
     }
     dr_peers_ask(c, &call, 1, JOIN_MS + 1000);
-    enum dr_code rc = dr_peers_judge(&call, err);
-    if (rc == DR_OK) {
-        enum dr_code code = DR_UNKNOWN;
-        const char *message = dr_json_get_text(call.reply.result, "message");
-        (void)dr_code_parse(dr_json_get_text(call.reply.result, "code"), &code);
-        rc = code == DR_OK ? DR_OK
-                           : dr_fail(err, code, "%s refused: %s", c->join_uri,
-                                     message == NULL ? "" : message);
-    }
+    enum dr_code rc = judge_join(c, &call, err);
     dr_peers_call_fini(&call, 1);
     json_decref(call.body);
     return rc;

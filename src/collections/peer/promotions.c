@@ -171,12 +171,10 @@ static enum dr_code read_one(const json_t *j, struct promotion *p, struct dr_err
     (void)dr_jr_u64(&r, "index", true, 0, (uint64_t)INT64_MAX, &p->index);
     (void)dr_jr_bool(&r, "promoted", true, &p->is_promoted);
     (void)dr_jr_any(&r, "key", true, &key);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK) {
-        rc = dr_shard_key_from_json(key, RECORD_NAME ".key", &p->key, err);
-    }
-    if (rc == DR_OK && !parse_phase(phase, &p->phase)) {
-        rc = dr_fail(err, DR_INPUT, "%s: unknown phase \"%.32s\"", RECORD_NAME, phase);
+    DR_TRY(dr_jr_finish(&r));
+    DR_TRY(dr_shard_key_from_json(key, RECORD_NAME ".key", &p->key, err));
+    if (!parse_phase(phase, &p->phase)) {
+        return dr_fail(err, DR_INPUT, "%s: unknown phase \"%.32s\"", RECORD_NAME, phase);
     }
     p->is_used = true;
     dr_copy_text(p->collection, sizeof p->collection, collection);
@@ -191,14 +189,14 @@ static enum dr_code read_one(const json_t *j, struct promotion *p, struct dr_err
             "this peer stopped before the promotion had ended; the collection says whether "
             "it was done");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* All of the file or nothing. */
 static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t bytes,
                              struct dr_err *err)
 {
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     struct dr_jr r;
     uint64_t format = 0;
     const json_t *list = NULL;
@@ -222,22 +220,24 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
         memset(c->promotion, 0, sizeof c->promotion);
         c->promotion_count = 0;
     }
-    json_decref(j);
     return rc;
+}
+
+static enum dr_code load_record(struct dr_cluster *c, char *path, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    size_t bytes = 0;
+    DR_TRY(dr_file_load(path, RECORD_BYTES_MAX, &text, &bytes, err));
+    return read_all(c, text, bytes, err);
 }
 
 void dr_promotions_load(struct dr_cluster *c)
 {
     struct dr_err err = {0};
-    DR_AUTO(free) char *text = NULL;
-    size_t bytes = 0;
     enum dr_code rc = DR_OK;
     DR_AUTO(free) char *path = make_path(c);
     if (access(path, F_OK) == 0 || errno != ENOENT) {
-        rc = dr_file_load(path, RECORD_BYTES_MAX, &text, &bytes, &err);
-        if (rc == DR_OK) {
-            rc = read_all(c, text, bytes, &err);
-        }
+        rc = load_record(c, path, &err);
     }
     if (rc != DR_OK) {
         dr_log_err(c->log, DR_LOG_WARN,

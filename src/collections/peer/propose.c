@@ -93,8 +93,7 @@ static enum dr_code try_once(struct dr_cluster *c, const char *entry, dr_mono_ms
     if (rc != DR_BUSY || answer.leader_id == 0 || answer.leader_id == c->id) {
         return rc;
     }
-    rc = forward(c, answer.leader_id, entry, time_left(until), out, &other, err);
-    DR_TRY(rc);
+    DR_TRY(forward(c, answer.leader_id, entry, time_left(until), out, &other, err));
     enum dr_code waited = dr_node_wait_applied(c->node, out->index, time_left(until), err);
     if (waited != DR_OK) {
         json_decref(out->result.value);

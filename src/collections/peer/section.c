@@ -70,13 +70,12 @@ enum dr_code dr_cluster_change_section(struct dr_cluster *c, const json_t *entry
     DR_AUTO(json) json_t *whole = json_pack("{s:i}", "v", (int)c->section->format);
     DR_AUTO(free)
     char *text = json_object_update(whole, (json_t *)entry) == 0 ? dr_json_text(whole) : NULL;
-    enum dr_code rc = text == NULL ? dr_fail_text(err) : catch_up(c, DR_CLUSTER_TIMEOUT_MS, err);
-    if (rc == DR_OK) {
-        rc = check_peers(c, err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK) {
-        rc = dr_propose(c, text, DR_CLUSTER_TIMEOUT_MS, &made, err);
-    }
+    DR_TRY(catch_up(c, DR_CLUSTER_TIMEOUT_MS, err));
+    DR_TRY(check_peers(c, err));
+    enum dr_code rc = dr_propose(c, text, DR_CLUSTER_TIMEOUT_MS, &made, err);
     if (rc == DR_OK && made.result.code != DR_OK) {
         rc = dr_fail(err, made.result.code, "%s", made.result.message);
     }

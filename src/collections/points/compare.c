@@ -137,29 +137,33 @@ static enum dr_code store_points(struct dr_cluster *c, const struct comparison *
     return DR_OK;
 }
 
+static enum dr_code compare_range(struct dr_cluster *c, struct comparison *m, const char **outcome,
+                                  struct range *r, struct peer_call *call, struct dr_err *err)
+{
+    DR_TRY(open_range(c, m, r, err));
+    dr_json_put(&call->body, "upto", bound_to_json(&r->upto));
+    dr_json_put(&call->body, "digest", json_integer((json_int_t)r->digest));
+    DR_TRY(ask(c, m, call, err));
+    if (!dr_json_get_flag(call->reply.result, "equal")) {
+        *outcome = "different";
+        dr_json_put(&call->body, "versions", json_incref(r->versions));
+        DR_TRY(ask(c, m, call, err));
+    }
+    json_t *points = json_object_get(call->reply.result, "points");
+    if (json_array_size(points) > 0) {
+        DR_TRY(store_points(c, m, points, err));
+    }
+    bound_from_json(json_object_get(call->reply.result, "upto"), &m->after);
+    return DR_OK;
+}
+
 enum dr_code dr_compare_step(struct dr_cluster *c, struct comparison *m, struct dr_err *err)
 {
     const char *outcome = "equal";
     struct range r = {.seen_max = RANGE_ROWS};
     struct peer_call call = {.name = "shards/compare", .body = make_question(c, m)};
-    enum dr_code rc = open_range(c, m, &r, err);
-    if (rc == DR_OK) {
-        dr_json_put(&call.body, "upto", bound_to_json(&r.upto));
-        dr_json_put(&call.body, "digest", json_integer((json_int_t)r.digest));
-        rc = ask(c, m, &call, err);
-    }
-    if (rc == DR_OK && !dr_json_get_flag(call.reply.result, "equal")) {
-        outcome = "different";
-        dr_json_put(&call.body, "versions", json_incref(r.versions));
-        rc = ask(c, m, &call, err);
-    }
-    json_t *points = json_object_get(call.reply.result, "points");
-    if (rc == DR_OK && json_array_size(points) > 0) {
-        rc = store_points(c, m, points, err);
-    }
-    if (rc == DR_OK) {
-        bound_from_json(json_object_get(call.reply.result, "upto"), &m->after);
-    } else {
+    enum dr_code rc = compare_range(c, m, &outcome, &r, &call, err);
+    if (rc != DR_OK) {
         outcome = "failed";
     }
     dr_metric_add(dr_metrics_get(c->metrics, &comparisons_total, &outcome), 1);

@@ -101,14 +101,14 @@ static enum dr_code delete_vectors(const struct point_edit *e, struct dr_err *er
         return dr_fail(err, DR_INPUT, "vector: expected a list of names");
     }
     DR_AUTO(json) json_t *named = by_name(json_object_get(e->doc, "vector"));
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(names); i++) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        rc = name == NULL ? dr_fail(err, DR_INPUT, "vector: expected a list of names")
-                          : dr_vectors_check_name(e->info, name, err);
+        if (name == NULL) {
+            return dr_fail(err, DR_INPUT, "vector: expected a list of names");
+        }
+        DR_TRY(dr_vectors_check_name(e->info, name, err));
         (void)json_object_del(named, name);
     }
-    DR_TRY(rc);
     return put_vectors(e->doc, named, err);
 }
 

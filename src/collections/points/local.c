@@ -110,29 +110,32 @@ static enum dr_code scroll_here(struct read_here *h, json_t **out, struct dr_err
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+static enum dr_code get_each(struct read_here *h, const json_t *ids, struct dr_err *err)
+{
+    for (size_t i = 0; i < json_array_size(ids) && h->file != NULL; i++) {
+        struct dr_point_id id;
+        struct point_key key;
+        DR_TRY(dr_point_id_from_json(json_array_get(ids, i), "ids", &id, err));
+        dr_point_key_make(&id, &key);
+        DR_TRY(dr_shard_get(h->file, &key, take_got_row, &h->got, err));
+        if (h->got.has_failed) {
+            return dr_fail(err, DR_CORRUPT, "a stored point is damaged");
+        }
+        if (h->got.bytes > GET_BYTES_MAX) {
+            return dr_fail(err, DR_REFUSED,
+                           "these points are more than %d bytes: ask for fewer ids "
+                           "at a time",
+                           GET_BYTES_MAX);
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code get_here(struct read_here *h, json_t **out, struct dr_err *err)
 {
     const json_t *ids = json_array_get(json_object_get(h->body, "ids"), h->at);
-    enum dr_code rc = DR_OK;
     h->got.points = json_array();
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(ids) && h->file != NULL; i++) {
-        struct dr_point_id id;
-        struct point_key key;
-        rc = dr_point_id_from_json(json_array_get(ids, i), "ids", &id, err);
-        if (rc == DR_OK) {
-            dr_point_key_make(&id, &key);
-            rc = dr_shard_get(h->file, &key, take_got_row, &h->got, err);
-        }
-        if (rc == DR_OK && h->got.has_failed) {
-            rc = dr_fail(err, DR_CORRUPT, "a stored point is damaged");
-        }
-        if (rc == DR_OK && h->got.bytes > GET_BYTES_MAX) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "these points are more than %d bytes: ask for fewer ids "
-                         "at a time",
-                         GET_BYTES_MAX);
-        }
-    }
+    enum dr_code rc = get_each(h, ids, err);
     if (rc != DR_OK) {
         json_decref(h->got.points);
         return rc;

@@ -35,21 +35,15 @@ static enum dr_code edit_point(const struct partial *p, size_t at, json_t *store
     op->id = p->change->op[at].id;
     op->version = (uint64_t)json_integer_value(version) + 1 + dr_random() % VERSION_STEP_MAX;
     (void)json_integer_set(version, (json_int_t)op->version);
-    enum dr_code rc =
-        dr_json_parse("point", json_string_value(text), json_string_length(text), &e.doc, err);
-    if (rc == DR_OK) {
-        rc = p->change->edit(&e, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_change_make_doc(json_object_get(e.doc, "vector"), json_object_get(e.doc, "payload"),
-                                op, err);
-    }
-    json_decref(e.doc);
-    DR_TRY(rc);
+    DR_AUTO(json) json_t *doc = NULL;
+    DR_TRY(dr_json_parse("point", json_string_value(text), json_string_length(text), &doc, err));
+    e.doc = doc;
+    DR_TRY(p->change->edit(&e, err));
+    DR_TRY(dr_change_make_doc(json_object_get(e.doc, "vector"), json_object_get(e.doc, "payload"),
+                              op, err));
     /* A nested key can make the document too deep to be read again. */
-    e.doc = NULL;
-    rc = dr_json_parse("point", op->doc, strlen(op->doc), &e.doc, err);
-    json_decref(e.doc);
+    DR_AUTO(json) json_t *again = NULL;
+    enum dr_code rc = dr_json_parse("point", op->doc, strlen(op->doc), &again, err);
     return dr_shape_set(stored, "doc", json_string(op->doc)) ? rc : dr_fail_text(err);
 }
 

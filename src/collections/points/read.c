@@ -204,6 +204,19 @@ static void reset_verb(struct read_verb *v)
     v->count = 0;
 }
 
+static enum dr_code aim_at_ids(struct read_plan *p, struct point_route *r, struct dr_err *err)
+{
+    if (p->ids == NULL) {
+        DR_TRY(dr_points_aim_all(r, err));
+    }
+    for (size_t i = 0; i < json_array_size(p->ids); i++) {
+        struct dr_point_id id;
+        DR_TRY(dr_point_id_from_json(json_array_get(p->ids, i), "ids", &id, err));
+        DR_TRY(dr_points_aim(r, &id, i, false, err));
+    }
+    return DR_OK;
+}
+
 /* Routes and reads, and repeats that if the catalog changes meanwhile. True: *v has what was read
  * and `r` is open, for the shape of the answer; the caller ends it. */
 static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_caller *who,
@@ -233,16 +246,7 @@ static bool read_until_fresh(struct dr_cluster *c, const struct dr_cluster_calle
             p->timeout_ms =
                 PEER_WRITE_MS; /* the write that follows gives up on it after the same time */
         }
-        if (p->ids == NULL) {
-            rc = dr_points_aim_all(r, &err);
-        }
-        for (size_t i = 0; rc == DR_OK && i < json_array_size(p->ids); i++) {
-            struct dr_point_id id;
-            rc = dr_point_id_from_json(json_array_get(p->ids, i), "ids", &id, &err);
-            if (rc == DR_OK) {
-                rc = dr_points_aim(r, &id, i, false, &err);
-            }
-        }
+        rc = aim_at_ids(p, r, &err);
         if (rc == DR_INPUT) {
             dr_reply_class_err(reply, DR_CLASS_BAD_REQUEST, &err);
             return false;
@@ -378,7 +382,7 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
 {
     size_t count = json_object_size(v->found);
     size_t used = 0;
-    json_t *list = json_array();
+    DR_AUTO(json) json_t *list = json_array();
     DR_AUTO(free) const char **name = dr_calloc(count + 1, sizeof *name);
     for (void *at = json_object_iter(v->found); at != NULL;
          at = json_object_iter_next(v->found, at)) {
@@ -390,9 +394,8 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
         struct point_key key;
         json_t *item = json_object_get(v->found, name[i]);
         DR_AUTO(free) char *text = key_text(json_object_get(item, "id"), &key);
-        bool is_bad = text == NULL;
-        if (is_bad) {
-            goto fail;
+        if (text == NULL) {
+            return NULL;
         }
         if (v->bound_id != NULL && dr_point_key_compare(&key, &v->bound) >= 0) {
             break;
@@ -402,16 +405,13 @@ static json_t *make_page(struct read_verb *v, uint64_t limit, json_t **next_out)
             break;
         }
         if (json_array_append_new(list, make_record(v, item)) != 0) {
-            goto fail;
+            return NULL;
         }
     }
     if (*next_out == NULL && v->bound_id != NULL) {
         *next_out = json_incref(v->bound_id);
     }
-    return list;
-fail:
-    json_decref(list);
-    return NULL;
+    return json_incref(list);
 }
 
 void dr_points_scroll(struct dr_cluster *c, const struct dr_cluster_caller *who,

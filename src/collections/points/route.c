@@ -64,53 +64,32 @@ static struct point_target *find_target(struct point_route *r, uint32_t shard_id
     return &r->target[low];
 }
 
-static bool add_at(struct point_target *t, size_t at)
-{
-    DR_ARRAY_GROW(t->at, t->count, t->room);
-    t->at[t->count++] = at;
-    return true;
-}
-
-/* Room for what a request can touch: two shards of each ring. */
-static void make_room(uint32_t count, uint32_t **out)
-{
-    *out = dr_malloc(((size_t)count + 1) * sizeof **out);
-}
-
 enum dr_code dr_points_aim(struct point_route *r, const struct dr_point_id *id, size_t at,
                            bool is_write, struct dr_err *err)
 {
+    const uint32_t max = r->info->key_ring_count * 2 + 2;
     uint32_t few[16];
-    uint32_t *shard = few;
-    uint32_t max = r->info->key_ring_count * 2 + 2;
+    DR_AUTO(free)
+    uint32_t *many = max > sizeof few / sizeof few[0] ? dr_calloc(max, sizeof *many) : NULL;
+    uint32_t *shard = many != NULL ? many : few;
     uint32_t count = 0;
-    if (max > sizeof few / sizeof few[0]) {
-        make_room(max, &shard);
-    }
-    enum dr_code rc = dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err);
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    DR_TRY(dr_route_point(r->info, &r->selector, id, is_write, shard, max, &count, err));
+    for (uint32_t i = 0; i < count; i++) {
         struct point_target *t = find_target(r, shard[i]);
-        if (t == NULL || !add_at(t, at)) {
-            rc = dr_fail_nomem(err);
-        }
+        DR_ARRAY_GROW(t->at, t->count, t->room);
+        t->at[t->count++] = at;
     }
-    if (shard != few) {
-        dr_free(shard);
-    }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_points_aim_all(struct point_route *r, struct dr_err *err)
 {
-    DR_AUTO(free) uint32_t *shard = NULL;
+    DR_AUTO(free) uint32_t *shard = dr_calloc((size_t)r->info->shard_count + 1, sizeof *shard);
     uint32_t count = 0;
-    make_room(r->info->shard_count, &shard);
     DR_TRY(
         dr_route_all(r->info, &r->selector, false, shard, r->info->shard_count + 1, &count, err));
     for (uint32_t i = 0; i < count; i++) {
-        if (find_target(r, shard[i]) == NULL) {
-            return dr_fail_nomem(err);
-        }
+        (void)find_target(r, shard[i]);
     }
     return DR_OK;
 }

@@ -361,9 +361,7 @@ static bool may_be_emptied(struct dr_cluster *c, const char *collection, const c
 {
     DR_AUTO(catalog) struct dr_catalog *cat = dr_cluster_catalog(c);
     const struct dr_collection_info *info = dr_catalog_find(cat, collection);
-    bool may =
-        info != NULL && strcmp(info->uuid, uuid) == 0 && is_recovering(info, shard_id, c->id);
-    return may;
+    return info != NULL && strcmp(info->uuid, uuid) == 0 && is_recovering(info, shard_id, c->id);
 }
 
 /* A late request has emptied a replica that was already being filled, so the copy must start over.
@@ -425,6 +423,23 @@ static bool is_whole_on(const struct dr_collection_info *info, uint32_t shard_id
     return dr_points_replica_state(info, shard_id, peer_id, &state) && dr_replica_is_source(state);
 }
 
+static enum dr_code copy_step(struct dr_cluster *c, const struct dr_catalog *cat,
+                              const struct dr_collection_info *info, const struct dr_transfer *t,
+                              struct shard_copy *copy, bool *is_even, struct dr_err *err)
+{
+    if (!is_whole_on(info, t->shard_id, c->id)) {
+        copy->failures = FAILURES_MAX;
+        return dr_fail(err, DR_CONFLICT, "this peer's replica is no longer a whole copy");
+    }
+    if (t->has_to_shard && !is_whole_on(info, t->to_shard_id, t->to)) {
+        copy->seq = 0; /* it may have lost what was sent */
+        return dr_fail(err, DR_CONFLICT, "the destination is no longer a whole copy");
+    }
+    DR_TRY(empty_destination(c, cat, info, copy, err));
+    DR_TRY(stream(c, cat, info, copy, PAGES_PER_STEP, is_even, err));
+    return *is_even ? finish(c, cat, info, copy, err) : DR_OK;
+}
+
 /* Returns whether there is more to do at once. */
 static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
                          const struct dr_collection_info *info, const struct dr_transfer *t)
@@ -436,23 +451,7 @@ static bool run_transfer(struct dr_cluster *c, const struct dr_catalog *cat,
     if (dr_mono_now() < copy->not_before || !atomic_load(&c->is_compared)) {
         return false;
     }
-    enum dr_code rc = DR_OK;
-    if (!is_whole_on(info, t->shard_id, c->id)) {
-        copy->failures = FAILURES_MAX;
-        rc = dr_fail(&err, DR_CONFLICT, "this peer's replica is no longer a whole copy");
-    } else if (t->has_to_shard && !is_whole_on(info, t->to_shard_id, t->to)) {
-        copy->seq = 0; /* it may have lost what was sent */
-        rc = dr_fail(&err, DR_CONFLICT, "the destination is no longer a whole copy");
-    }
-    if (rc == DR_OK) {
-        rc = empty_destination(c, cat, info, copy, &err);
-    }
-    if (rc == DR_OK) {
-        rc = stream(c, cat, info, copy, PAGES_PER_STEP, &is_even, &err);
-    }
-    if (rc == DR_OK && is_even) {
-        rc = finish(c, cat, info, copy, &err);
-    }
+    enum dr_code rc = copy_step(c, cat, info, t, copy, &is_even, &err);
     if (rc != DR_OK) {
         note_failure(c, info, copy, &err);
         return false;

@@ -68,9 +68,6 @@ static enum dr_code plan_target(struct write_round *round, const struct point_ta
             .part = {.shard_id = t->shard_id, .op = dr_calloc(room, sizeof *op)},
             .shard = dr_collection_shard(round->r->info, t->shard_id),
             .at = &t->at[at]};
-        if (w->part.op == NULL) {
-            return dr_fail_nomem(err);
-        }
         while (w->part.count < room && w->bytes < POINTS_CHUNK_BYTES) {
             const struct point_op *next = &op[t->at[at++]];
             w->part.op[w->part.count++] = *next;
@@ -115,22 +112,23 @@ static uint32_t time_left(const struct write_request *q, uint32_t min_ms, uint32
     return left > max_ms ? max_ms : (uint32_t)left;
 }
 
+static enum dr_code send_round(struct write_request *q, struct point_route *r,
+                               struct write_round *round, struct dr_err *err)
+{
+    for (size_t i = 0; i < q->count; i++) {
+        DR_TRY(q->is_done[i] ? DR_OK : dr_points_aim(r, &q->op[i].id, i, true, err));
+    }
+    for (uint32_t i = 0; i < r->target_count; i++) {
+        DR_TRY(plan_target(round, &r->target[i], q->op, err));
+    }
+    DR_TRY(dr_write_send(round, time_left(q, ANSWER_MS_MIN, PEER_WRITE_MS), err));
+    return settle(q, round, err);
+}
+
 static enum dr_code run_round(struct write_request *q, struct point_route *r, struct dr_err *err)
 {
     struct write_round round = {.c = q->c, .r = r, .winner = q->winner};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < q->count; i++) {
-        rc = q->is_done[i] ? DR_OK : dr_points_aim(r, &q->op[i].id, i, true, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < r->target_count; i++) {
-        rc = plan_target(&round, &r->target[i], q->op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_write_send(&round, time_left(q, ANSWER_MS_MIN, PEER_WRITE_MS), err);
-    }
-    if (rc == DR_OK) {
-        rc = settle(q, &round, err);
-    }
+    enum dr_code rc = send_round(q, r, &round, err);
     if (rc == DR_STALE && dr_node_wait_applied(q->c->node, round.stale_index,
                                                time_left(q, 0, WRITE_CATCH_UP_MS), NULL) != DR_OK) {
         (void)dr_wait_ms(STALE_PAUSE_MS, dr_cluster_is_stopping, q->c);

@@ -41,7 +41,6 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
 {
     char *entry = NULL;
     const char *why = "";
-    enum dr_code rc = DR_OK;
     DR_AUTO(json) json_t *ids = json_array();
     for (uint32_t i = 0; i < round->count; i++) {
         if (has_active_missed(&round->write[i], peer_id)) {
@@ -50,9 +49,10 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
         }
     }
     if (json_array_size(ids) < 2) {
-        goto out;
+        return DR_OK;
     }
-    rc = dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err);
+    enum dr_code rc =
+        dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err);
     if (rc == DR_OK) {
         rc = propose_dead(round, entry, err);
     }
@@ -64,7 +64,6 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
                "collection=%s shards=%zu peer=%llu why=%s", round->r->info->name,
                json_array_size(ids), (unsigned long long)peer_id, why);
     }
-out:
     return rc == DR_STALE ? DR_OK : rc;
 }
 

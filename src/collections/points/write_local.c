@@ -60,6 +60,19 @@ static enum dr_code wait_for_catalog(struct dr_cluster *c, uint64_t index, struc
     return DR_OK;
 }
 
+static enum dr_code stage_rows(struct write_guard *g, const struct write_part *part,
+                               struct staged_write *out, struct dr_err *err)
+{
+    DR_TRY(guard_write(g, err)); /* or a file is made for a shard that is not here */
+    DR_TRY(dr_shards_take(&g->c->shards, g->batch->uuid, part->shard_id, true, &out->rows, err));
+    for (size_t i = 0; i < part->count; i++) {
+        dr_cluster_see_version(g->c, part->op[i].version);
+    }
+    enum dr_code rc = dr_shard_stage(out, guard_write, g, err);
+    atomic_fetch_add(&g->c->write_stamp, 1);
+    return rc;
+}
+
 /* Returns the outcome. If that is true, *out holds the shard. */
 static json_t *stage_part(struct write_guard *g, const struct write_part *part,
                           struct staged_write *out)
@@ -67,17 +80,7 @@ static json_t *stage_part(struct write_guard *g, const struct write_part *part,
     struct dr_err err = {0};
     *out = (struct staged_write){.op = part->op, .count = part->count};
     g->shard_id = part->shard_id;
-    enum dr_code rc = guard_write(g, &err); /* or a file is made for a shard that is not here */
-    if (rc == DR_OK) {
-        rc = dr_shards_take(&g->c->shards, g->batch->uuid, part->shard_id, true, &out->rows, &err);
-    }
-    if (rc == DR_OK) {
-        for (size_t i = 0; i < part->count; i++) {
-            dr_cluster_see_version(g->c, part->op[i].version);
-        }
-        rc = dr_shard_stage(out, guard_write, g, &err);
-        atomic_fetch_add(&g->c->write_stamp, 1);
-    }
+    enum dr_code rc = stage_rows(g, part, out, &err);
     if (rc == DR_OK) {
         return json_true();
     }

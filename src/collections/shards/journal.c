@@ -40,22 +40,23 @@ struct journal {
     struct dr_err failure;
 };
 
+static enum dr_code prepare_file(struct journal *j, struct dr_err *err)
+{
+    DR_TRY(dr_sqlite_open(&j->sql, j->path, DR_SQLITE_CREATE, BUSY_MS, err));
+    DR_TRY(
+        dr_sqlite_exec(&j->sql,
+                       "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
+                       "CREATE TABLE IF NOT EXISTS writes(uuid TEXT, shard INTEGER, points TEXT)",
+                       err));
+    return dr_sqlite_prepare(&j->sql, "INSERT INTO writes VALUES(?1,?2,?3)", &j->insert, err);
+}
+
 static enum dr_code open_file(struct journal *j, struct dr_err *err)
 {
     if (j->insert != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = dr_sqlite_open(&j->sql, j->path, DR_SQLITE_CREATE, BUSY_MS, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_exec(
-            &j->sql,
-            "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;"
-            "CREATE TABLE IF NOT EXISTS writes(uuid TEXT, shard INTEGER, points TEXT)",
-            err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqlite_prepare(&j->sql, "INSERT INTO writes VALUES(?1,?2,?3)", &j->insert, err);
-    }
+    enum dr_code rc = prepare_file(j, err);
     if (rc != DR_OK) {
         dr_sqlite_close(&j->sql);
     }
@@ -97,17 +98,21 @@ static enum dr_code insert_write(struct journal *j, const struct staged_write *w
     return dr_sqlite_run(&j->sql, j->insert, err);
 }
 
+static enum dr_code insert_and_commit(struct journal *j, const struct staged_write *write,
+                                      uint32_t count, struct dr_err *err)
+{
+    DR_TRY(open_file(j, err));
+    DR_TRY(dr_sqlite_begin(&j->sql, err));
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(insert_write(j, &write[i], err));
+    }
+    return dr_sqlite_commit(&j->sql, err);
+}
+
 static bool insert_all(struct journal *j, const struct staged_write *write, uint32_t count)
 {
     struct dr_err err = {0};
-    enum dr_code rc = open_file(j, &err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_begin(&j->sql, &err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        rc = insert_write(j, &write[i], &err);
-    }
-    if (rc == DR_OK && dr_sqlite_commit(&j->sql, &err) == DR_OK) {
+    if (insert_and_commit(j, write, count, &err) == DR_OK) {
         return true;
     }
     dr_sqlite_rollback(&j->sql);
@@ -250,37 +255,36 @@ static enum dr_code replay_record(struct journal *j, sqlite3_stmt *record, struc
     DR_AUTO(free) struct point_op *op = NULL;
     struct shard_rows *r = NULL;
     const char *text = dr_sqlite_text(record, 2);
-    enum dr_code rc = dr_json_parse_upto("record", text, strlen(text), BYTES_MAX, &points, err);
-    if (rc == DR_OK) {
-        rc = dr_point_ops_from_json(points, &op, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_shards_take(j->set, dr_sqlite_text(record, 0),
-                            (uint32_t)sqlite3_column_int64(record, 1), true, &r, err);
-    }
-    if (rc == DR_OK) { /* no other thread uses the shards yet */
-        struct staged_write w = {.rows = r, .op = op, .count = json_array_size(points)};
-        rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_text(err);
-    }
+    DR_TRY(dr_json_parse_upto("record", text, strlen(text), BYTES_MAX, &points, err));
+    DR_TRY(dr_point_ops_from_json(points, &op, err));
+    DR_TRY(dr_shards_take(j->set, dr_sqlite_text(record, 0),
+                          (uint32_t)sqlite3_column_int64(record, 1), true, &r, err));
+    /* no other thread uses the shards yet */
+    struct staged_write w = {.rows = r, .op = op, .count = json_array_size(points)};
+    enum dr_code rc = note_unsynced(j, r) ? r->ops->write(&w, err) : dr_fail_text(err);
     dr_shards_give(j->set, r);
     return rc;
+}
+
+static enum dr_code replay_records(struct journal *j, sqlite3_stmt **all, struct dr_err *err)
+{
+    bool has_record = true;
+    DR_TRY(open_file(j, err));
+    DR_TRY(dr_sqlite_prepare(&j->sql, "SELECT uuid,shard,points FROM writes ORDER BY uuid,shard",
+                             all, err));
+    while (has_record) {
+        DR_TRY(dr_sqlite_step(&j->sql, *all, &has_record, err));
+        if (has_record) {
+            DR_TRY(replay_record(j, *all, err));
+        }
+    }
+    return DR_OK;
 }
 
 static enum dr_code replay(struct journal *j, struct dr_err *err)
 {
     sqlite3_stmt *all = NULL;
-    bool has_record = true;
-    enum dr_code rc = open_file(j, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_prepare(&j->sql, "SELECT uuid,shard,points FROM writes ORDER BY uuid,shard",
-                               &all, err);
-    }
-    while (rc == DR_OK && has_record) {
-        rc = dr_sqlite_step(&j->sql, all, &has_record, err);
-        if (rc == DR_OK && has_record) {
-            rc = replay_record(j, all, err);
-        }
-    }
+    enum dr_code rc = replay_records(j, &all, err);
     (void)sqlite3_finalize(all);
     if (rc != DR_OK) {
         dr_wrap(err, "replaying %s", j->path);

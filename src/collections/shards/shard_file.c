@@ -70,32 +70,29 @@ static enum dr_code prepare_all(struct file *f, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code set_up(struct file *f, const char *path, bool is_new, struct dr_err *err)
+{
+    DR_TRY(dr_sqlite_open(&f->sql, path, DR_SQLITE_CREATE, BUSY_MS, err));
+    if (is_new) { /* nothing to roll back yet; saves three syncs on the way to WAL */
+        DR_TRY(dr_sqlite_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err));
+    }
+    /* sync_rows or the journal makes commits durable. The cache is small because thousands of
+     * shards may be open. */
+    DR_TRY(dr_sqlite_exec(
+        &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-512;",
+        err));
+    DR_TRY(dr_sqlite_exec(&f->sql, layout, err));
+    DR_TRY(prepare_all(f, err));
+    return dr_sqlite_int(&f->sql,
+                         "SELECT max(seq) FROM (SELECT max(seq) AS seq FROM points UNION ALL"
+                         " SELECT value FROM facts WHERE name='seq')",
+                         0, &f->last_seq, err);
+}
+
 static enum dr_code open_at(const char *path, bool is_new, struct file **out, struct dr_err *err)
 {
     struct file *f = dr_calloc(1, sizeof *f);
-    enum dr_code rc = dr_sqlite_open(&f->sql, path, DR_SQLITE_CREATE, BUSY_MS, err);
-    if (rc == DR_OK && is_new) { /* nothing to roll back yet; saves three syncs on the way to WAL */
-        rc = dr_sqlite_exec(&f->sql, "PRAGMA journal_mode=MEMORY", err);
-    }
-    if (rc == DR_OK) {
-        /* sync_rows or the journal makes commits durable. The cache is small because thousands of
-         * shards may be open. */
-        rc = dr_sqlite_exec(
-            &f->sql, "PRAGMA journal_mode=WAL; PRAGMA synchronous=NORMAL; PRAGMA cache_size=-512;",
-            err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqlite_exec(&f->sql, layout, err);
-    }
-    if (rc == DR_OK) {
-        rc = prepare_all(f, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sqlite_int(&f->sql,
-                           "SELECT max(seq) FROM (SELECT max(seq) AS seq FROM points UNION ALL"
-                           " SELECT value FROM facts WHERE name='seq')",
-                           0, &f->last_seq, err);
-    }
+    enum dr_code rc = set_up(f, path, is_new, err);
     if (rc != DR_OK) {
         close_file(f);
         return rc;
@@ -123,10 +120,8 @@ static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_er
     if (is_new && !is_create) {
         return DR_OK;
     }
-    enum dr_code rc = make_folder(r->set, folder, err);
-    if (rc == DR_OK) {
-        rc = open_at(path, is_new, &f, err);
-    }
+    DR_TRY(make_folder(r->set, folder, err));
+    enum dr_code rc = open_at(path, is_new, &f, err);
     r->own = f;
     r->is_open = rc == DR_OK;
     return rc;
@@ -246,21 +241,23 @@ static enum dr_code sync_rows(struct shard_rows *r, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code delete_keys(struct file *f, sqlite3_stmt *st, const struct point_key *key,
+                                uint32_t count, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (sqlite3_bind_blob(st, 1, key[i].data, (int)key[i].len, SQLITE_STATIC) != SQLITE_OK) {
+            return dr_fail_nomem(err);
+        }
+        DR_TRY(dr_sqlite_run(&f->sql, st, err));
+    }
+    return keep_seq(f, err);
+}
+
 static enum dr_code forget_keys(struct file *f, sqlite3_stmt *st, const struct point_key *key,
                                 uint32_t count, struct dr_err *err)
 {
     DR_TRY(dr_sqlite_run(&f->sql, f->begin, err));
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
-        if (sqlite3_bind_blob(st, 1, key[i].data, (int)key[i].len, SQLITE_STATIC) != SQLITE_OK) {
-            rc = dr_fail_nomem(err);
-        } else {
-            rc = dr_sqlite_run(&f->sql, st, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = keep_seq(f, err);
-    }
+    enum dr_code rc = delete_keys(f, st, key, count, err);
     return end_transaction(f, rc, err);
 }
 
@@ -346,20 +343,23 @@ static enum dr_code get_ring(struct shard_rows *r, int64_t *out, struct dr_err *
     return rc;
 }
 
+static enum dr_code store_ring(struct file *f, int64_t ring, int64_t before, struct dr_err *err)
+{
+    DR_TRY(keep_seq(f, err));
+    return dr_sqlite_execf(&f->sql, err,
+                           "DELETE FROM points WHERE doc IS NULL AND version < %lld;"
+                           "INSERT INTO facts(name,value) VALUES('ring',%lld)"
+                           " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
+                           (long long)before, (long long)ring);
+}
+
 static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before, struct dr_err *err)
 {
     struct file *f = file_of(r);
     (void)pthread_mutex_lock(&r->lock);
     enum dr_code rc = dr_sqlite_run(&f->sql, f->begin, err);
     if (rc == DR_OK) {
-        rc = keep_seq(f, err);
-        if (rc == DR_OK) {
-            rc = dr_sqlite_execf(&f->sql, err,
-                                 "DELETE FROM points WHERE doc IS NULL AND version < %lld;"
-                                 "INSERT INTO facts(name,value) VALUES('ring',%lld)"
-                                 " ON CONFLICT(name) DO UPDATE SET value=excluded.value",
-                                 (long long)before, (long long)ring);
-        }
+        rc = store_ring(f, ring, before, err);
         rc = end_transaction(f, rc, err);
     }
     (void)pthread_mutex_unlock(&r->lock);

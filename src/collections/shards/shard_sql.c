@@ -103,8 +103,7 @@ static enum dr_code fail_gone(const char *name, struct dr_err *err)
 static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, const char *name,
                                  struct dr_err *err)
 {
-    char *sql = NULL;
-    enum dr_code rc = DR_OK;
+    DR_AUTO(free) char *sql = NULL;
     switch (dialect) {
     case DR_SQL_MARIADB:
         sql = dr_asprintf("CREATE TABLE IF NOT EXISTS %s(id VARBINARY(%d) PRIMARY KEY,"
@@ -122,15 +121,13 @@ static enum dr_code create_table(struct dr_sqldb *db, enum dr_dialect dialect, c
     case DR_SQL_SQLITE:
         return dr_fail(err, DR_INTERNAL, "an SQL shard needs a server");
     }
-    rc = sql == NULL ? dr_fail_nomem(err) : run(db, sql, NULL, 0, err);
-    dr_free(sql);
-    DR_TRY(rc);
-    if (dialect == DR_SQL_POSTGRES) {
-        sql = dr_asprintf("CREATE INDEX IF NOT EXISTS %s_seq ON %s(seq)", name, name);
-        rc = run(db, sql, NULL, 0, err);
-        dr_free(sql);
+    DR_TRY(run(db, sql, NULL, 0, err));
+    if (dialect != DR_SQL_POSTGRES) {
+        return DR_OK;
     }
-    return rc;
+    DR_AUTO(free)
+    char *index = dr_asprintf("CREATE INDEX IF NOT EXISTS %s_seq ON %s(seq)", name, name);
+    return run(db, index, NULL, 0, err);
 }
 
 /* The row is inserted last, so a row implies a table. A leftover table is reused, which is safe
@@ -172,10 +169,8 @@ static enum dr_code find_or_create(struct shard_rows *r, struct dr_sqldb *db, bo
 static enum dr_code open_rows(struct shard_rows *r, bool is_create, struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
-    enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
-    if (rc == DR_OK) {
-        rc = find_or_create(r, db, is_create, err);
-    }
+    DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
+    enum dr_code rc = find_or_create(r, db, is_create, err);
     dr_sql_pool_take_back(r->set->pool, db);
     return rc;
 }
@@ -193,10 +188,8 @@ static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
     dr_shard_table_name(r->uuid, r->shard_id, name);
     const struct dr_value param = text_of(name);
     r->is_open = false;
-    enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
-    if (rc == DR_OK) {
-        rc = run(db, "DELETE FROM drover_points_shards WHERE name = ?", &param, 1, err);
-    }
+    DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
+    enum dr_code rc = run(db, "DELETE FROM drover_points_shards WHERE name = ?", &param, 1, err);
     if (rc == DR_OK) {
         rc = run_on(db, name, "DROP TABLE IF EXISTS ", "", NULL, 0, err);
     }
@@ -326,16 +319,14 @@ static enum dr_code add_op(struct put *p, const struct point_op *op, struct dr_e
 static enum dr_code put_all(struct put *p, struct dr_err *err)
 {
     struct number seq = {0};
-    enum dr_code rc =
-        read_number(p->db, "SELECT seq FROM drover_points_shards WHERE name = ? FOR UPDATE",
-                    p->name, &seq, err);
-    if (rc == DR_OK && !seq.is_there) {
-        rc = fail_gone(p->name, err);
+    DR_TRY(read_number(p->db, "SELECT seq FROM drover_points_shards WHERE name = ? FOR UPDATE",
+                       p->name, &seq, err));
+    if (!seq.is_there) {
+        return fail_gone(p->name, err);
     }
     p->seq = seq.value;
     p->count = 0;
     p->bytes = 0;
-    DR_TRY(rc);
     for (size_t i = 0; i < p->write->count; i++) {
         DR_TRY(add_op(p, &p->write->op[i], err));
     }
@@ -521,10 +512,10 @@ static enum dr_code get_ring(struct shard_rows *r, int64_t *out, struct dr_err *
     struct dr_sqldb *db = NULL;
     struct number n = {0};
     dr_shard_table_name(r->uuid, r->shard_id, name);
-    enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
-    if (rc == DR_OK) {
-        rc = read_number(db, "SELECT ring FROM drover_points_shards WHERE name = ?", name, &n, err);
-    }
+    *out = -1;
+    DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
+    enum dr_code rc =
+        read_number(db, "SELECT ring FROM drover_points_shards WHERE name = ?", name, &n, err);
     dr_sql_pool_take_back(r->set->pool, db);
     *out = n.is_there ? n.value : -1;
     return rc;
@@ -537,10 +528,9 @@ static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before,
     dr_shard_table_name(r->uuid, r->shard_id, name);
     const struct dr_value old = int_of(before);
     const struct dr_value param[] = {int_of(ring), text_of(name)};
-    enum dr_code rc = dr_sql_pool_lend(r->set->pool, &db, err);
-    if (rc == DR_OK) {
-        rc = run_on(db, name, "DELETE FROM ", " WHERE doc IS NULL AND version < ?", &old, 1, err);
-    }
+    DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
+    enum dr_code rc =
+        run_on(db, name, "DELETE FROM ", " WHERE doc IS NULL AND version < ?", &old, 1, err);
     if (rc == DR_OK) {
         rc = run(db, "UPDATE drover_points_shards SET ring = ? WHERE name = ?", param, 2, err);
     }

@@ -147,16 +147,13 @@ static enum dr_code claim(struct sql_pool *p, struct dr_sqldb *db, struct dr_err
         {.type = DR_V_INT, .i = (int64_t)p->peer_id},
         {.type = DR_V_TEXT, .data = p->data_id, .len = strlen(p->data_id)},
     };
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof tables / sizeof tables[0]; i++) {
-        rc = dr_sqldb_exec(db, tables[i], NULL, 0, NULL, err);
-        rc = rc == DR_EXISTS ? DR_OK : rc; /* PostgreSQL, when two make it at once */
+    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
+        const enum dr_code made = dr_sqldb_exec(db, tables[i], NULL, 0, NULL, err);
+        DR_TRY(made == DR_EXISTS ? DR_OK : made); /* PostgreSQL, when two make it at once */
     }
-    if (rc == DR_OK) {
-        rc = dr_sqldb_exec(db,
-                           "INSERT INTO drover_points_owner(one, peer_id, data_id) VALUES(1, ?, ?)",
-                           param, 2, NULL, err);
-    }
+    enum dr_code rc =
+        dr_sqldb_exec(db, "INSERT INTO drover_points_owner(one, peer_id, data_id) VALUES(1, ?, ?)",
+                      param, 2, NULL, err);
     return rc == DR_EXISTS ? DR_OK : rc; /* another client was faster; the owner is read again */
 }
 
@@ -185,24 +182,26 @@ static enum dr_code judge_owner(const struct sql_pool *p, const struct owner *o,
     return DR_OK;
 }
 
-static enum dr_code prove_owner(struct sql_pool *p, struct dr_sqldb *db, struct dr_err *err)
+static enum dr_code check_claim(struct sql_pool *p, struct dr_sqldb *db, struct dr_err *err)
 {
     struct owner o;
+    DR_TRY(read_owner(db, &o, err));
+    if (!o.is_there && !p->is_claimed) {
+        DR_TRY(claim(p, db, err));
+        DR_TRY(read_owner(db, &o, err));
+    }
+    DR_TRY(judge_owner(p, &o, err));
+    if (!p->is_claimed) {
+        DR_TRY(save_mark(p, true, err)); /* before the first point */
+        p->is_claimed = true;
+    }
+    return DR_OK;
+}
+
+static enum dr_code prove_owner(struct sql_pool *p, struct dr_sqldb *db, struct dr_err *err)
+{
     (void)pthread_mutex_lock(&p->claim_lock);
-    enum dr_code rc = read_owner(db, &o, err);
-    if (rc == DR_OK && !o.is_there && !p->is_claimed) {
-        rc = claim(p, db, err);
-        if (rc == DR_OK) {
-            rc = read_owner(db, &o, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = judge_owner(p, &o, err);
-    }
-    if (rc == DR_OK && !p->is_claimed) {
-        rc = save_mark(p, true, err); /* before the first point */
-        p->is_claimed = rc == DR_OK;
-    }
+    enum dr_code rc = check_claim(p, db, err);
     (void)pthread_mutex_unlock(&p->claim_lock);
     return rc;
 }
@@ -212,10 +211,8 @@ static enum dr_code prove_owner(struct sql_pool *p, struct dr_sqldb *db, struct 
 static enum dr_code connect_new(struct sql_pool *p, struct dr_sqldb **out, struct dr_err *err)
 {
     struct dr_sqldb *db = NULL;
-    enum dr_code rc = dr_sqldb_open(p->url, &db, err);
-    if (rc == DR_OK) {
-        rc = prove_owner(p, db, err);
-    }
+    DR_TRY(dr_sqldb_open(p->url, &db, err));
+    enum dr_code rc = prove_owner(p, db, err);
     if (rc != DR_OK) {
         dr_sqldb_close(db);
         return rc;
@@ -394,6 +391,12 @@ static enum dr_code look_once(struct sql_pool *p, struct dr_log *log, struct dr_
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
+static enum dr_code set_up(const struct shard_place *place, struct sql_pool *p, struct dr_err *err)
+{
+    DR_TRY(fill_pool(p, place, err));
+    return look_once(p, place->log, err);
+}
+
 enum dr_code dr_sql_pool_create(const struct shard_place *place, struct sql_pool **out,
                                 struct dr_err *err)
 {
@@ -401,10 +404,7 @@ enum dr_code dr_sql_pool_create(const struct shard_place *place, struct sql_pool
     (void)pthread_mutex_init(&p->lock, NULL);
     (void)pthread_mutex_init(&p->claim_lock, NULL);
     dr_mono_cond_init(&p->is_free);
-    enum dr_code rc = fill_pool(p, place, err);
-    if (rc == DR_OK) {
-        rc = look_once(p, place->log, err);
-    }
+    enum dr_code rc = set_up(place, p, err);
     if (rc != DR_OK) {
         dr_sql_pool_destroy(p);
         return rc;

@@ -90,13 +90,11 @@ static enum dr_code choose_files(struct shard_set *s, const struct shard_place *
                        place->dir);
     }
     s->ops = dr_shard_file_ops();
-    enum dr_code rc = dr_dir_make(s->dir, err);
-    char *real = rc == DR_OK ? realpath(s->dir, NULL) : NULL;
-    if (rc == DR_OK) {
-        s->store = dr_asprintf("%s%s", DR_URL_FILE, real == NULL ? s->dir : real);
-    }
+    DR_TRY(dr_dir_make(s->dir, err));
+    char *real = realpath(s->dir, NULL);
+    s->store = dr_asprintf("%s%s", DR_URL_FILE, real == NULL ? s->dir : real);
     free(real); /* libc's */
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code choose_database(struct shard_set *s, const struct shard_place *place,
@@ -312,18 +310,20 @@ void dr_shard_note_stored(struct staged_write *w, const struct point_op *op, uin
     }
 }
 
+static enum dr_code write_guarded(struct shard_rows *r, struct staged_write *w,
+                                  shard_guard_fn *guard, void *arg, struct dr_err *err)
+{
+    DR_TRY(guard(arg, err));
+    DR_TRY(dr_fault_pass("cluster.shard.write", err));
+    return r->ops->write(w, err);
+}
+
 enum dr_code dr_shard_stage(struct staged_write *w, shard_guard_fn *guard, void *arg,
                             struct dr_err *err)
 {
     struct shard_rows *r = w->rows;
     (void)pthread_mutex_lock(&r->lock);
-    enum dr_code rc = guard(arg, err);
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("cluster.shard.write", err);
-    }
-    if (rc == DR_OK) {
-        rc = r->ops->write(w, err);
-    }
+    enum dr_code rc = write_guarded(r, w, guard, arg, err);
     (void)pthread_mutex_unlock(&r->lock);
     return rc;
 }

@@ -147,6 +147,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         return; /* the contents of a file go with it */
     }
     DR_AUTO(json) json_t *item = dr_cell_row_json(row);
+    DR_AUTO(json)
     json_t *fields =
         site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);
     const bool is_first = row->position.part <= 1;
@@ -155,7 +156,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     DR_AUTO(str) struct dr_str id = {0};
     name_item(r, row->item, item, &id);
     if (!subject_have(s, item != NULL && fields != NULL)) {
-        goto out;
+        return;
     }
     if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
         mentions_others(r, kept)) {
@@ -181,8 +182,6 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
             subject_push(s, site->items, json_incref(item));
         }
     }
-out:
-    json_decref(fields);
 }
 
 static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
@@ -221,9 +220,23 @@ static bool has_texts(const struct subject_site *site)
     return false;
 }
 
-void subject_items_read(struct subject_search *s, struct subject_site *site)
+enum dr_code subject_sample_job(json_t *job, bool with_values, dr_sample_visit *visit, void *arg,
+                                struct dr_err *err)
 {
     static const struct dr_job_rules no_rules = {0};
+    struct dr_prepared p = {0};
+    enum dr_error_source place = DR_AT_NOTHING;
+    enum dr_code rc = job == NULL ? dr_fail_text(err)
+                                  : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
+    if (rc == DR_OK) {
+        rc = dr_sample_each(&p, with_values, visit, arg, err);
+    }
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+void subject_items_read(struct subject_search *s, struct subject_site *site)
+{
     const enum dr_subject_store kind = site->place->kind;
     const bool is_direct = subject_site_starts_at_identity(site);
     const bool needs_all = s->wants_items || json_object_size(site->wanted) > 0 ||
@@ -242,19 +255,13 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     }
     DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
-        struct dr_prepared p = {0};
         struct dr_err err = {0};
-        enum dr_error_source place = DR_AT_NOTHING;
-        enum dr_code rc = dr_job_prepare(&no_rules, NULL, json_incref(json_array_get(jobs, i)),
-                                         "job", &p, &place, &err);
-        if (rc == DR_OK) {
-            rc = dr_sample_each(&p, r.with_values, take_batch, &r, &err);
-        }
+        const enum dr_code rc = subject_sample_job(json_incref(json_array_get(jobs, i)),
+                                                   r.with_values, take_batch, &r, &err);
         if (rc != DR_OK && subject_ok(s)) {
             s->err = err;
             (void)subject_check(s, site, rc);
         }
-        dr_prepared_fini(&p);
     }
     json_decref(r.withheld_ids);
 }

@@ -82,11 +82,16 @@ static enum dr_code find_use(void *spellings, const struct dr_batch *batch, stru
                              struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
+    for (;;) {
+        DR_TRY(dr_rows_next(rows, &row, err));
+        if (row == NULL) {
+            return DR_OK;
+        }
         DR_AUTO(json) json_t *point = dr_cell_row_json(row);
-        rc = point == NULL ? DR_NOMEM : DR_OK;
-        for (size_t i = 0; rc == DR_OK && i < json_array_size(spellings); i++) {
+        if (point == NULL) {
+            return DR_NOMEM;
+        }
+        for (size_t i = 0; i < json_array_size(spellings); i++) {
             json_t *one = json_array_get(spellings, i);
             if (has_value(json_object_get(point, "payload"), json_string_value(one))) {
                 (void)json_array_set(spellings, 0, one);
@@ -94,7 +99,6 @@ static enum dr_code find_use(void *spellings, const struct dr_batch *batch, stru
             }
         }
     }
-    return rc;
 }
 
 /* Whether reading the points that lack `lacked`, or all if that is NULL, shows that none uses the

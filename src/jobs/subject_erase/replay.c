@@ -146,25 +146,17 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
 
 static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
 {
-    static const struct dr_job_rules no_rules = {0};
     const enum dr_subject_store kind = w->site->place->kind;
     const bool has_fields = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
     struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
-    struct dr_prepared p = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
     json_t *job = whole_job(w);
     if (has_fields) {
         subject_push(w->search, key, json_string(kind == DR_SUBJECT_MONGODB ? "_id" : "id"));
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
-    enum dr_code rc = job == NULL ? dr_fail_text(err)
-                                  : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
-    if (rc == DR_OK) {
-        rc = dr_sample_each(&p, has_fields, take_batch, w, err);
-    }
+    const enum dr_code rc = subject_sample_job(job, has_fields, take_batch, w, err);
     w->table = (struct dr_archived_table){0};
-    dr_prepared_fini(&p);
     return rc;
 }
 

@@ -156,15 +156,14 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
                              const struct dr_op *last)
 {
     char name[NAME_BYTES];
-    json_t *left = NULL, *summary = NULL;
+    DR_AUTO(json) json_t *left = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     uint64_t held = 0;
-    enum dr_code rc =
-        dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, c->err);
-    if (rc == DR_OK && left == NULL && last->id != 0 && last->items_done == 0) {
-        rc = dr_job_read_summary(c->queue, last->id, &summary, c->err);
-        if (rc == DR_OK) {
-            rc = dr_legal_hold_count_left(c->queue, last->id, &held, c->err);
-        }
+    DR_TRY(
+        dr_queue_load_document(c->queue, left_name(c->lease->op_id, step_id, name), &left, c->err));
+    if (left == NULL && last->id != 0 && last->items_done == 0) {
+        DR_TRY(dr_job_read_summary(c->queue, last->id, &summary, c->err));
+        DR_TRY(dr_legal_hold_count_left(c->queue, last->id, &held, c->err));
         left = left_json(summary);
         dr_json_increase(left, "held", (json_int_t)held - dr_json_get_integer(left, "held"));
     }
@@ -176,9 +175,7 @@ static enum dr_code add_left(struct certifier *c, json_t *row, int64_t step_id,
         c->remaining += remaining;
         (void)json_object_set(row, "verified", json_false());
     }
-    json_decref(summary);
-    json_decref(left);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code add_step(struct certifier *c, const json_t *step, int64_t step_id)

@@ -5,6 +5,7 @@
 
 #include "base/json_build.h"
 #include "base/str.h"
+#include "engine/job/sample.h"
 #include "engine/privacy/subject/subject.h"
 #include "sql/table/table.h"
 
@@ -392,6 +393,9 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 
 /* ---- items.c: the other stores ---- */
 
+/* Plans the job, which it takes, and visits all that it selects. NULL stands for invalid text. */
+DR_MUST enum dr_code subject_sample_job(json_t *job, bool with_values, dr_sample_visit *visit,
+                                        void *arg, struct dr_err *err);
 void subject_items_read(struct subject_search *s, struct subject_site *site);
 
 /* ---- points.c: Qdrant ---- */

@@ -462,9 +462,7 @@ static bool add_recalled(struct maker *m, struct subject_site *source)
                                ? subject_recalled_values(m->search, source, m->path[0])
                                : NULL;
     DR_AUTO(json) json_t *item = values != NULL ? json_pack("{s:O}", m->path[0], values) : NULL;
-    const bool has_any =
-        subject_have(m->search, item != NULL || values == NULL) && add_item(m, item);
-    return has_any;
+    return subject_have(m->search, item != NULL || values == NULL) && add_item(m, item);
 }
 
 static void add_absent(struct maker *m, const struct subject_site *source)

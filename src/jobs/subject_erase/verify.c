@@ -354,9 +354,6 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
 /* Walks through what a job would select, as items.c does. The job never runs. */
 static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 {
-    static const struct dr_job_rules no_rules = {0};
-    struct dr_prepared p = {0};
-    enum dr_error_source place = DR_AT_NOTHING;
     json_t *any = json_array();
     for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
         const json_t *probe = json_array_get(v->current->probes, i);
@@ -372,13 +369,7 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
                             "collections", dr_json_get_string(v->current->table, "name"), "filter",
                             "$or", any, "exact_types", true, "allow_scan", true, "whole_collection",
                             true, "irreversible", true);
-    enum dr_code rc = job == NULL ? dr_fail_text(err)
-                                  : dr_job_prepare(&no_rules, NULL, job, "job", &p, &place, err);
-    if (rc == DR_OK) {
-        rc = dr_sample_each(&p, true, take_documents, v, err);
-    }
-    dr_prepared_fini(&p);
-    return rc;
+    return subject_sample_job(job, true, take_documents, v, err);
 }
 
 /* ---- tables ---- */
@@ -506,6 +497,13 @@ static bool is_unlikely(const struct target *t)
     return is_so;
 }
 
+static enum dr_code sample_and_search(struct verifier *v, bool is_sampled, size_t i,
+                                      const struct target *t, struct dr_err *err)
+{
+    DR_TRY(is_sampled ? DR_OK : sample_rows(v, i, i + 1, err));
+    return search_target(v, t, err);
+}
+
 /* If the common sample fails, each table gets its own, to see which one is at fault. */
 static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
 {
@@ -517,10 +515,7 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
     for (size_t i = 0; i < v->target_count; i++) {
         const struct target *t = &v->target[i];
         if (rc == DR_OK) {
-            rc = is_sampled ? DR_OK : sample_rows(v, i, i + 1, err);
-            if (rc == DR_OK) {
-                rc = search_target(v, t, err);
-            }
+            rc = sample_and_search(v, is_sampled, i, t, err);
             if (rc == DR_DENIED && is_unlikely(t)) {
                 drop_free_probes(v, t);
                 dr_err_clear(err);

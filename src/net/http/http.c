@@ -209,8 +209,7 @@ static bool add_line(struct open_request *r, const char *line)
 static bool add_header(struct open_request *r, const char *name, const char *value)
 {
     DR_AUTO(free) char *line = dr_asprintf("%s:%s%s", name, value[0] == '\0' ? "" : " ", value);
-    const bool is_added = add_line(r, line);
-    return is_added;
+    return add_line(r, line);
 }
 
 static bool set_headers(struct open_request *r, const struct dr_http_request *request)
@@ -336,7 +335,6 @@ enum dr_code dr_http_start(struct dr_http *h, const struct dr_http_request *r, s
     open->answer_lines = r->answer_lines;
     open->is_kept = r->answer_bytes_max > 0;
     open->answer_bytes_max = open->is_kept ? r->answer_bytes_max : ANSWER_BYTES_MAX;
-    dr_str_init(&open->kept);
     open->started = dr_mono_now();
     open->easy = curl_easy_init();
     if (open->easy == NULL || !set_options(h, open, r) ||

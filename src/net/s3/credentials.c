@@ -120,8 +120,7 @@ static enum dr_code fetch(struct search *s, const char *source, struct dr_http_r
     const int64_t left_ms = s->deadline - dr_mono_now();
     request.timeout_ms = left_ms < 1 ? 1 : (uint64_t)left_ms;
     request.answer_bytes_max = ANSWER_BYTES_MAX;
-    enum dr_code rc =
-        request.url == NULL ? dr_fail_nomem(err) : s3_http_create(s->s3, may_use_proxy, &http, err);
+    enum dr_code rc = s3_http_create(s->s3, may_use_proxy, &http, err);
     if (rc != DR_OK || (rc = s3_exchange(http, &request, &answer, err)) != DR_OK) {
         goto out;
     }

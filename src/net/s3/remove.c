@@ -325,14 +325,11 @@ static enum dr_code note_hidden(void *arg, const struct dr_s3_object *v, struct 
 
 enum dr_code dr_s3_remove_hidden(struct dr_s3 *s3, const char *prefix, struct dr_err *err)
 {
-    struct removal r = {.s3 = s3, .arena = dr_arena_create(16384)};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(16384);
+    struct removal r = {.s3 = s3, .arena = arena};
     const struct dr_s3_listing listing = {.prefix = prefix, .is_recursive = true};
-    enum dr_code rc = list_if_versioned(&r, listing, note_hidden, err);
-    if (rc == DR_OK) {
-        rc = dr_s3_remove(s3, r.names, r.count, 0, err);
-    }
-    dr_arena_destroy(r.arena);
-    return rc;
+    DR_TRY(list_if_versioned(&r, listing, note_hidden, err));
+    return dr_s3_remove(s3, r.names, r.count, 0, err);
 }
 
 static enum dr_code note_older(void *arg, const struct dr_s3_object *v, struct dr_err *err)

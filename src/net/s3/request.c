@@ -65,13 +65,11 @@ static enum dr_code exchange_on_kept(struct dr_s3 *s3, const struct dr_http_requ
     pthread_mutex_lock(&s3->lock);
     struct dr_http *http = s3->idle_count > 0 ? s3->idle[--s3->idle_count] : NULL;
     pthread_mutex_unlock(&s3->lock);
-    enum dr_code rc = DR_OK;
     if (http == NULL) {
-        rc = s3_http_create(s3, s3->endpoint == NULL || !s3_is_loopback(s3->endpoint), &http, err);
+        DR_TRY(
+            s3_http_create(s3, s3->endpoint == NULL || !s3_is_loopback(s3->endpoint), &http, err));
     }
-    if (rc == DR_OK) {
-        rc = s3_exchange(http, request, answer_out, err);
-    }
+    enum dr_code rc = s3_exchange(http, request, answer_out, err);
     pthread_mutex_lock(&s3->lock);
     if (rc == DR_OK && s3->idle_count < S3_IDLE_MAX) {
         s3->idle[s3->idle_count++] = http;

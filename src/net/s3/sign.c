@@ -85,10 +85,8 @@ const char *s3_sign(struct s3_signing *s)
     s->lines[s->count++] = dr_arena_printf(s->arena, "Host: %.*s", (int)strcspn(host, "/"), host);
     s->lines[s->count++] = dr_arena_printf(s->arena, "x-amz-date: %s", moment);
     const char *scope = dr_arena_printf(s->arena, "%s/%s/s3/aws4_request", day, s->region);
-    if (s->lines[s->count - 2] == NULL) {
-        return NULL;
-    }
-    struct dr_str names = {0}, text = {0};
+    DR_AUTO(str) struct dr_str names = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     dr_str_addf(&text, "AWS4-HMAC-SHA256\n%s\n%s\n", moment, scope);
     bool is_done = add_request_hash(s, &names, &text);
     const char *const chain[] = {day, s->region, "s3", "aws4_request", text.data};
@@ -102,13 +100,9 @@ const char *s3_sign(struct s3_signing *s)
     explicit_bzero(secret, sizeof secret);
     dr_str_clear(&text);
     dr_str_add_hex(&text, digest, DIGEST_BYTES);
-    const char *authorization =
-        !is_done
-            ? NULL
-            : dr_arena_printf(s->arena,
-                              "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",
-                              s->credentials->key_id, scope, names.data, text.data);
-    dr_str_fini(&names);
-    dr_str_fini(&text);
-    return authorization;
+    return !is_done
+               ? NULL
+               : dr_arena_printf(
+                     s->arena, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%s",
+                     s->credentials->key_id, scope, names.data, text.data);
 }

@@ -129,9 +129,8 @@ enum dr_code dr_s3_upload_write(struct dr_s3_upload *u, const void *data, size_t
 static bool is_stored(struct dr_s3_upload *u)
 {
     DR_AUTO(s3_reply) struct s3_reply reply = {0};
-    const bool is_ours = s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
-                         strcmp(reply.headers[S3_UPLOAD_MARK].value, u->mark) == 0;
-    return is_ours;
+    return s3_read_range(u->s3, u->name, 0, 1, 0, &reply, NULL) == DR_OK &&
+           strcmp(reply.headers[S3_UPLOAD_MARK].value, u->mark) == 0;
 }
 
 static enum dr_code put_whole(struct dr_s3_upload *u, struct dr_err *err)

@@ -213,28 +213,22 @@ static bool read_table(struct dr_apply *a, struct dr_table_draft *d, const json_
     return *rc == DR_OK && a->result->code == DR_OK;
 }
 
-/* Reads the nodes and the placement into the draft, sorted. False as above. */
+/* Reads the nodes and the placement into the draft, sorted. False if the entry is refused. */
 static bool read_lists(struct dr_apply *a, struct dr_table_draft *d, const json_t *nodes,
-                       const json_t *placement, enum dr_code *rc)
+                       const json_t *placement)
 {
     struct dr_err why = {0};
     d->node = dr_arena_alloc(a->arena, (json_array_size(nodes) + 1) * sizeof *d->node);
     if (!read_nodes(a, nodes, false, d)) {
         return false;
     }
-    enum dr_code read =
-        dr_table_read_placement(placement, d->info.node_count, a->arena, &d->shard, &why);
-    if (read != DR_OK && read != DR_NOMEM) {
+    if (dr_table_read_placement(placement, d->info.node_count, a->arena, &d->shard, &why) !=
+        DR_OK) {
         dr_apply_refuse(a, DR_INPUT, "entry.placement: %s", why.msg);
         return false;
     }
-    if (read == DR_NOMEM) {
-        *rc = dr_fail_nomem(a->err);
-    } else {
-        dr_table_draft_sort(d, NULL);
-        *rc = DR_OK;
-    }
-    return *rc == DR_OK;
+    dr_table_draft_sort(d, NULL);
+    return true;
 }
 
 static enum dr_code apply_reserve(struct dr_apply *a)
@@ -246,7 +240,7 @@ static enum dr_code apply_reserve(struct dr_apply *a)
     enum dr_code rc = DR_OK;
     table_apply_read_head(a, &h);
     if (!read_table(a, &d, &nodes, &placement, &rc) || !table_apply_end_head(a, &h) ||
-        !read_lists(a, &d, nodes, placement, &rc)) {
+        !read_lists(a, &d, nodes, placement)) {
         return rc;
     }
     for (uint32_t i = 0; i < d.info.shard_count; i++) {

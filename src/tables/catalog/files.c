@@ -81,26 +81,35 @@ static enum dr_code note_drop(const char *root, const struct dr_table_info *t, u
     return DR_OK;
 }
 
-static enum dr_code write_table(const char *root, const struct dr_table_info *t, uint64_t index,
-                                struct dr_err *err)
+static enum dr_code write_if_newer(const char *root, const struct dr_table_info *t, uint64_t index,
+                                   struct dr_err *err)
 {
     DR_AUTO(json) json_t *there = NULL;
     DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *wanted = render_table(t);
     DR_AUTO(free) char *path = dr_asprintf("%s/%s" SUFFIX, root, t->name);
-    enum dr_code rc = wanted == NULL ? dr_fail_text(err) : load_file(path, &there, err);
-    if (rc == DR_OK && there == NULL) {
-        rc = load_drop(root, t, &there, err);
+    if (wanted == NULL) {
+        return dr_fail_text(err);
     }
-    if (rc != DR_OK || index_of(there) > index || json_equal(there, wanted)) {
-        goto out;
+    DR_TRY(load_file(path, &there, err));
+    if (there == NULL) {
+        DR_TRY(load_drop(root, t, &there, err));
+    }
+    if (index_of(there) > index || json_equal(there, wanted)) {
+        return DR_OK;
     }
     text = dr_json_text(wanted);
-    rc = text == NULL ? dr_fail_text(err) : dr_file_replace(path, text, strlen(text), err);
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("catalog.table-written", err);
+    if (text == NULL) {
+        return dr_fail_text(err);
     }
-out:
+    DR_TRY(dr_file_replace(path, text, strlen(text), err));
+    return dr_fault_pass("catalog.table-written", err);
+}
+
+static enum dr_code write_table(const char *root, const struct dr_table_info *t, uint64_t index,
+                                struct dr_err *err)
+{
+    enum dr_code rc = write_if_newer(root, t, index, err);
     if (rc != DR_OK) {
         dr_wrap(err, "file of table \"%s\"", t->name);
     }
@@ -227,36 +236,39 @@ static enum dr_code restore_urls(const json_t *file, const char *path, struct dr
     return DR_OK;
 }
 
+static enum dr_code read_record(json_t *list, const char *folder, const char *name,
+                                bool with_secrets, struct dr_err *why)
+{
+    DR_AUTO(free) char *text = NULL;
+    size_t bytes = 0;
+    DR_AUTO(json) json_t *file = NULL;
+    DR_AUTO(free) char *path = dr_asprintf("%s/%s", folder, name);
+    enum dr_code rc = dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, why);
+    if (rc == DR_NOT_FOUND) {
+        return DR_OK;
+    }
+    if (rc == DR_OK) {
+        rc = dr_json_parse_upto(path, text, bytes, TABLE_FILE_BYTES_MAX, &file, why);
+    }
+    json_t *record = json_object_get(file, "record");
+    if (rc == DR_INPUT || (rc == DR_OK && !json_is_object(record))) {
+        return dr_fail(
+            why, DR_CORRUPT,
+            "%s: is not a table's record; it is rebuilt from the log when this peer starts", path);
+    }
+    DR_TRY(rc);
+    if (with_secrets) {
+        DR_TRY(restore_urls(file, path, why));
+    }
+    return dr_json_add(list, json_incref(record), why);
+}
+
 /* Appends the file's record to the list, unless the file has just been removed. */
 static enum dr_code add_record(json_t *list, const char *folder, const char *name,
                                bool with_secrets, struct dr_err *err)
 {
     struct dr_err why = {0};
-    DR_AUTO(free) char *text = NULL;
-    size_t bytes = 0;
-    DR_AUTO(json) json_t *file = NULL;
-    DR_AUTO(free) char *path = dr_asprintf("%s/%s", folder, name);
-    enum dr_code rc = dr_file_load(path, TABLE_FILE_BYTES_MAX, &text, &bytes, &why);
-    if (rc == DR_NOT_FOUND) {
-        rc = DR_OK;
-        goto out;
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto(path, text, bytes, TABLE_FILE_BYTES_MAX, &file, &why);
-    }
-    json_t *record = json_object_get(file, "record");
-    if (rc == DR_INPUT || (rc == DR_OK && !json_is_object(record))) {
-        rc = dr_fail(
-            &why, DR_CORRUPT,
-            "%s: is not a table's record; it is rebuilt from the log when this peer starts", path);
-    }
-    if (rc == DR_OK && with_secrets) {
-        rc = restore_urls(file, path, &why);
-    }
-    if (rc == DR_OK) {
-        rc = dr_json_add(list, json_incref(record), &why);
-    }
-out:
+    enum dr_code rc = read_record(list, folder, name, with_secrets, &why);
     if (rc != DR_OK && err != NULL) {
         *err = why;
     }

@@ -290,11 +290,7 @@ enum dr_code dr_table_set_decode(const json_t *list, void **out, struct dr_err *
         }
     }
     if (rc != DR_OK) {
-        if (set->refs == 1) {
-            dr_table_set_unref(set);
-        } else {
-            dr_free(set);
-        }
+        dr_table_set_unref(set);
         return rc;
     }
     *out = set;

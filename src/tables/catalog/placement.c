@@ -137,7 +137,7 @@ static void *alloc_zeroed(struct dr_arena *a, size_t count, size_t bytes_each)
     return block;
 }
 
-static enum dr_code begin_change(struct change *c, struct dr_arena *a, struct dr_err *err)
+static void begin_change(struct change *c, struct dr_arena *a)
 {
     c->is_open = alloc_zeroed(a, c->nodes, sizeof *c->is_open);
     c->is_new = alloc_zeroed(a, c->nodes, sizeof *c->is_new);
@@ -149,10 +149,6 @@ static enum dr_code begin_change(struct change *c, struct dr_arena *a, struct dr
     c->from_shard = alloc_zeroed(a, c->nodes, sizeof *c->from_shard);
     c->line = alloc_zeroed(a, c->nodes, sizeof *c->line);
     c->is_in_line = alloc_zeroed(a, c->nodes, sizeof *c->is_in_line);
-    bool is_whole = c->is_open != NULL && c->is_new != NULL && c->on != NULL && c->load != NULL &&
-                    c->kept != NULL && c->cost != NULL && c->from_node != NULL &&
-                    c->from_shard != NULL && c->line != NULL;
-    return is_whole ? DR_OK : dr_fail_nomem(err);
 }
 
 /* Keeps every copy that can stay. DR_REFUSED where that leaves a shard without a source or without
@@ -564,7 +560,7 @@ enum dr_code dr_place_change(const struct dr_layout_plan *now, uint32_t nodes, c
 {
     struct change c = {.now = now, .nodes = nodes, .shards = now->shard_count, .rf = rf};
     memset(out, 0, sizeof *out);
-    DR_TRY(begin_change(&c, a, err));
+    begin_change(&c, a);
     for (uint32_t n = 0; n < nodes; n++) {
         c.is_open[n] = may_hold[n] && is_alive[n];
         c.is_new[n] = c.is_open[n];

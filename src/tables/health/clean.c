@@ -51,15 +51,15 @@ static enum dr_code is_still_orphan(const struct dr_table_sweep *w, const json_t
     DR_AUTO(json) json_t *busy = NULL;
     DR_AUTO(json) json_t *table = NULL;
     const struct dr_catalog_port *port = w->context->catalog;
+    *out = false;
     enum dr_code rc = port->read(port->arg, dr_json_get_string(orphan, "table"), &table, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         rc = DR_OK;
     }
-    if (rc == DR_OK) {
-        rc = dr_busy_read(w->queue, &busy, err);
-    }
-    *out = rc == DR_OK && json_object_get(busy, dr_json_get_string(orphan, "operation")) == NULL &&
+    DR_TRY(rc);
+    DR_TRY(dr_busy_read(w->queue, &busy, err));
+    *out = json_object_get(busy, dr_json_get_string(orphan, "operation")) == NULL &&
            dr_json_get_string(table, "operation")[0] == '\0'; /* it may run at another peer */
     if (*out && strcmp(dr_json_get_string(orphan, "role"), "shard") == 0) {
         const struct dr_shard_id id = id_of(orphan);

@@ -345,18 +345,21 @@ static struct round *make_round(void)
     return r;
 }
 
+static enum dr_code ask_all(struct round *r, const json_t *tables, uint32_t wait_ms,
+                            struct dr_err *err)
+{
+    DR_TRY(add_nodes(r, tables, err));
+    DR_TRY(start_threads(r, err));
+    wait_for_all(r, wait_ms);
+    return DR_OK;
+}
+
 enum dr_code dr_nodes_ask(const json_t *tables, uint32_t wait_ms, json_t **out, struct dr_err *err)
 {
     *out = NULL;
     struct round *r = make_round();
     json_t *list = json_array();
-    enum dr_code rc = add_nodes(r, tables, err);
-    if (rc == DR_OK) {
-        rc = start_threads(r, err);
-    }
-    if (rc == DR_OK) {
-        wait_for_all(r, wait_ms);
-    }
+    enum dr_code rc = ask_all(r, tables, wait_ms, err);
     (void)pthread_mutex_lock(&r->mutex);
     for (uint32_t i = 0; rc == DR_OK && i < r->count; i++) {
         rc = dr_json_add(list, result_of(&r->node[i]), err);

@@ -349,6 +349,30 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
     return DR_OK;
 }
 
+static enum dr_code look_everywhere(struct dr_queue *q, uint32_t wait_ms, struct dr_seen *out,
+                                    const struct dr_catalog_port *port, bool *is_silent,
+                                    struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    if (port != NULL) {
+        rc = port->list(port->arg, &out->earlier, err);
+        *is_silent = rc != DR_OK;
+    }
+    DR_TRY(rc);
+    /* Ask the nodes first. Whatever they report was then made by an operation that the queue and
+     * the catalog already show. */
+    if (port != NULL && wait_ms > 0) {
+        DR_TRY(dr_nodes_ask(out->earlier, wait_ms, &out->nodes, err));
+    }
+    DR_TRY(dr_busy_read(q, &out->busy, err));
+    if (port != NULL) {
+        rc = port->list(port->arg, &out->tables, err);
+        *is_silent = rc != DR_OK;
+    }
+    DR_TRY(rc);
+    return find_orphans(q, out, err);
+}
+
 enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, uint32_t wait_ms,
                           struct dr_seen *out, struct dr_err *err)
 {
@@ -356,26 +380,7 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
     const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     bool is_silent = false;
     out->identity = dr_identity_of(port);
-    enum dr_code rc = DR_OK;
-    if (port != NULL) {
-        rc = port->list(port->arg, &out->earlier, err);
-        is_silent = rc != DR_OK;
-    }
-    /* Ask the nodes first. Whatever they report was then made by an operation that the queue and
-     * the catalog already show. */
-    if (rc == DR_OK && port != NULL && wait_ms > 0) {
-        rc = dr_nodes_ask(out->earlier, wait_ms, &out->nodes, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_busy_read(q, &out->busy, err);
-    }
-    if (rc == DR_OK && port != NULL) {
-        rc = port->list(port->arg, &out->tables, err);
-        is_silent = rc != DR_OK;
-    }
-    if (rc == DR_OK) {
-        rc = find_orphans(q, out, err);
-    }
+    enum dr_code rc = look_everywhere(q, wait_ms, out, port, &is_silent, err);
     if (rc != DR_OK) {
         dr_seen_fini(out);
         out->is_catalog_silent = is_silent;

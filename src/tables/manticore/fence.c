@@ -75,10 +75,9 @@ static enum dr_code fence_if_down(struct manticore_site *seen, struct site_node 
     if (!n->is_down || site_wrapper(seen, n) == NULL) {
         return DR_OK;
     }
-    enum dr_code rc = site_lock(catalog, &lock, err);
-    if (rc == DR_OK) {
-        rc = catalog->read(catalog->arg, dr_json_get_string(seen->record, "name"), &record, err);
-    }
+    DR_TRY(site_lock(catalog, &lock, err));
+    enum dr_code rc =
+        catalog->read(catalog->arg, dr_json_get_string(seen->record, "name"), &record, err);
     if (rc != DR_OK || !dr_record_is_down(record, n->name)) {
         goto out;
     }

@@ -248,18 +248,22 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
     return DR_OK;
 }
 
+static enum dr_code spread_and_route(struct repair *r, struct manticore_site *s, struct dr_err *err)
+{
+    DR_TRY(site_look_all(s, err));
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        DR_TRY(s->only[shard] == NULL ? DR_OK : spread_group(r, s, shard, err));
+    }
+    DR_TRY(site_route(s, site_is_in_state(s, "ready"), err));
+    for (size_t i = 0; i < s->node_count; i++) {
+        DR_TRY(site_note_leads(s, &s->node[i], err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code spread_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
-    enum dr_code rc = site_look_all(s, err);
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
-        rc = s->only[shard] == NULL ? DR_OK : spread_group(r, s, shard, err);
-    }
-    if (rc == DR_OK) {
-        rc = site_route(s, site_is_in_state(s, "ready"), err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
-        rc = site_note_leads(s, &s->node[i], err);
-    }
+    enum dr_code rc = spread_and_route(r, s, err);
     if (rc == DR_OK) {
         (void)json_array_append_new(r->done,
                                     json_sprintf("updated the wrappers of %s", s->table.text));
@@ -300,10 +304,8 @@ enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_
                                                               merge_copies, spread_copies};
     struct repair r = {.done = done};
     int lock = -1;
-    enum dr_code rc = site_lock(catalog, &lock, err);
-    if (rc == DR_OK) {
-        rc = catalog->list(catalog->arg, &r.records, err);
-    }
+    DR_TRY(site_lock(catalog, &lock, err));
+    enum dr_code rc = catalog->list(catalog->arg, &r.records, err);
     size_t count = json_array_size(r.records);
     r.site = dr_calloc(count + 1, sizeof *r.site);
     for (size_t t = 0; t < count; t++) {

@@ -289,16 +289,14 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
     struct manticore_site site = {0};
     DR_AUTO(json) json_t *root = NULL;
     int lock = -1;
-    enum dr_code rc = dr_copies_decode(text, &root, &c, err);
-    if (rc == DR_OK && c.verb == DR_COPIES_ADOPT) {
-        rc = dr_identity_adopt(catalog, err);
+    DR_TRY(dr_copies_decode(text, &root, &c, err));
+    if (c.verb == DR_COPIES_ADOPT) {
+        DR_TRY(dr_identity_adopt(catalog, err));
     }
-    if (rc == DR_OK && c.verb != DR_COPIES_COMPARE) {
-        rc = site_lock(catalog, &lock, err);
+    if (c.verb != DR_COPIES_COMPARE) {
+        DR_TRY(site_lock(catalog, &lock, err));
     }
-    if (rc == DR_OK) {
-        rc = open_site(&site, catalog, &c, err);
-    }
+    enum dr_code rc = open_site(&site, catalog, &c, err);
     if (rc == DR_OK) {
         rc = run(&site, &c, err);
     }

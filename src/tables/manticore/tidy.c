@@ -208,30 +208,36 @@ static bool is_ending(const struct manticore_site *s)
     return site_is_in_state(s, "making") || site_is_in_state(s, "dropping");
 }
 
-enum dr_code site_drop(struct manticore_site *s, const struct dr_copies_command *c,
-                       struct dr_err *err)
+static enum dr_code drop_copies(struct manticore_site *s, const struct dr_copies_command *c,
+                                struct dr_err *err)
 {
-    enum dr_code rc =
-        is_ending(s) ? DR_OK : dr_fail(err, DR_REFUSED, "table %s is in use", c->table);
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         size_t shard = site_number_at(c->shards, k);
         const struct site_set holders = site_holders(s, shard);
         const struct site_node *last = NULL;
-        for (size_t i = 0; rc == DR_OK && i < s->node_count; i++) {
+        for (size_t i = 0; i < s->node_count; i++) {
             struct site_node *n = &s->node[i];
             if (!site_has_copy(s, n, shard) ||
                 (!site_set_has(&holders, n) && site_noted(s, n, "uuid")[0] == '\0')) {
                 continue;
             }
             if (last == NULL || !site_in_one_cluster(s, last, n, shard)) {
-                rc = site_detach(s, n, shard, err);
+                DR_TRY(site_detach(s, n, shard, err));
             }
             last = n;
-            if (rc == DR_OK) {
-                rc = drop_copy(s, n, shard, c->is_undo, err);
-            }
+            DR_TRY(drop_copy(s, n, shard, c->is_undo, err));
         }
     }
+    return DR_OK;
+}
+
+enum dr_code site_drop(struct manticore_site *s, const struct dr_copies_command *c,
+                       struct dr_err *err)
+{
+    if (!is_ending(s)) {
+        return dr_fail(err, DR_REFUSED, "table %s is in use", c->table);
+    }
+    enum dr_code rc = drop_copies(s, c, err);
     return rc == DR_CONFLICT ? DR_BUSY : rc; /* its cluster needs recovery first */
 }
 

@@ -239,20 +239,20 @@ static enum dr_code send_while_writable(const struct transfer *t, const char *cl
     return join_all(t, cluster, err);
 }
 
+static enum dr_code add_read_only(const struct transfer *t, size_t shard, const char *cluster,
+                                  struct dr_err *err)
+{
+    DR_TRY(site_refuse_writes(t->site, err));
+    DR_TRY(detach(t, shard, err));
+    DR_TRY(await_members(t, err));
+    return site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                     .table = site_shard(t->site, shard).text);
+}
+
 static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, const char *cluster,
                                        struct dr_err *err)
 {
-    enum dr_code rc = site_refuse_writes(t->site, err);
-    if (rc == DR_OK) {
-        rc = detach(t, shard, err);
-    }
-    if (rc == DR_OK) {
-        rc = await_members(t, err);
-    }
-    if (rc == DR_OK) {
-        rc = site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                       .table = site_shard(t->site, shard).text);
-    }
+    enum dr_code rc = add_read_only(t, shard, cluster, err);
     enum dr_code accepted = site_accept_writes(t->site, rc == DR_OK ? err : NULL);
     return rc == DR_OK ? accepted : rc;
 }

@@ -168,9 +168,9 @@ enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err)
 enum dr_code table_plan_adopt(struct table_plan_planner *p, struct dr_err *err)
 {
     bool is_ready = strcmp(dr_json_get_string(p->record, "state"), "ready") == 0;
-    enum dr_code rc = table_plan_check_exists(p, err);
+    DR_TRY(table_plan_check_exists(p, err));
     p->to = p->from;
-    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
+    for (uint32_t n = 0; n < p->node_count; n++) {
         const char *name = p->node[n].name;
         if (!p->node[n].is_alive) {
             continue;
@@ -189,7 +189,7 @@ enum dr_code table_plan_adopt(struct table_plan_planner *p, struct dr_err *err)
             manticore_plan_adopt(p);
         }
     }
-    return rc == DR_OK && p->plan->step_count == 0 ? table_plan_check_alive(p, err) : rc;
+    return p->plan->step_count == 0 ? table_plan_check_alive(p, err) : DR_OK;
 }
 
 /* --- node down, up and failover --- */

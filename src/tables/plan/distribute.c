@@ -294,9 +294,8 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
 enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err *err)
 {
     const struct course c = course_of(p);
-    enum dr_code rc = table_plan_check_ready(p, err);
+    DR_TRY(table_plan_check_ready(p, err));
     p->to = p->from;
-    DR_TRY(rc);
     for (uint32_t n = 0; n < p->node_count; n++) {
         if (p->node[n].is_down) {
             return dr_fail(

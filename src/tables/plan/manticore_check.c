@@ -220,7 +220,6 @@ static void warn_of_updates(struct table_plan_planner *p)
 
 enum dr_code manticore_plan_check(struct table_plan_planner *p, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     for (uint32_t s = 0; s < p->from.shard_count; s++) {
         uint32_t dead = table_plan_change_of(p, s).dead.count;
         if (2 * dead > p->from.count[s]) {
@@ -231,9 +230,9 @@ enum dr_code manticore_plan_check(struct table_plan_planner *p, struct dr_err *e
                            p->table, dead, p->from.count[s], s);
         }
     }
-    for (uint32_t n = 0; rc == DR_OK && n < p->node_count; n++) {
-        rc = p->node[n].is_alive ? check_node(p, n, err) : DR_OK;
+    for (uint32_t n = 0; n < p->node_count; n++) {
+        DR_TRY(p->node[n].is_alive ? check_node(p, n, err) : DR_OK);
     }
     warn_of_updates(p);
-    return rc == DR_OK ? check_ports(p, err) : rc;
+    return check_ports(p, err);
 }

@@ -181,9 +181,10 @@ static enum dr_code plan_change(struct table_plan_planner *p, uint32_t old_rf, s
     DR_AUTO(json) json_t *from = make_layout(p, generation, &p->from, old_rf);
     DR_AUTO(json)
     json_t *to = make_layout(p, generation % DR_TABLE_GENERATION_MAX + 1, &p->to, p->rf);
-    enum dr_code rc = from == NULL || to == NULL ? dr_fail_text(err) : DR_OK;
+    if (from == NULL || to == NULL) {
+        return dr_fail_text(err);
+    }
     const char *last = name_in(p, to, p->to.shard_count - 1);
-    DR_TRY(rc);
     if (strlen(last) > SHARD_NAME_BYTES_MAX) {
         return dr_fail(err, DR_REFUSED, "%s is longer than %d bytes; choose fewer shards", last,
                        SHARD_NAME_BYTES_MAX);
@@ -197,10 +198,9 @@ enum dr_code table_plan_reshard(struct table_plan_planner *p, struct dr_err *err
 {
     const uint32_t old_rf = p->rf;
     const uint32_t shards = p->job->shards > 0 ? p->job->shards : p->from.shard_count;
-    enum dr_code rc = table_plan_check_ready(p, err);
+    DR_TRY(table_plan_check_ready(p, err));
     p->rf = p->job->rf > 0 ? p->job->rf : old_rf;
     p->to = p->from;
-    DR_TRY(rc);
     if (shards == p->from.shard_count && p->rf == old_rf) {
         return DR_OK;
     }

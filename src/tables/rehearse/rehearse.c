@@ -112,15 +112,13 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
     uint32_t count = 0;
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BLOCK_BYTES);
     DR_TRY(dr_shard_records(s, a, &record, &count, err));
-    enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < count; i++) {
         const struct dr_shard_record *r = &record[i];
         struct dr_shard_facts facts = {0};
         const struct dr_shard_id id = {
             .name = r->name, .table = r->table, .owner = r->owner, .operation = r->operation};
-        rc = dr_shard_facts(s, &id, &facts, err);
+        DR_TRY(dr_shard_facts(s, &id, &facts, err));
         bool is_in_use = dr_record_is_holder(catalog, r->name, node);
-        DR_TRY(rc);
         DR_TRY(add_text(lines, node, "shard", shard_json(r, &facts, is_in_use), err));
     }
     return DR_OK;
@@ -207,17 +205,12 @@ static enum dr_code print_collection(const struct dr_collection *c, json_t *line
 static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    struct dr_survey *survey = NULL;
+    DR_AUTO(survey) struct dr_survey *survey = NULL;
     const struct dr_request *r = t->p->request;
-    enum dr_code rc = dr_store_open(r->store_url, &s, err);
-    if (rc == DR_OK) {
-        rc = dr_store_survey(s, r->database, NULL, &survey, err);
-    }
+    DR_TRY(dr_store_open(r->store_url, &s, err));
+    enum dr_code rc = dr_store_survey(s, r->database, NULL, &survey, err);
     for (uint32_t i = 0; rc == DR_OK && i < survey->collection_count; i++) {
         rc = print_collection(&survey->collection[i], lines, err);
-    }
-    if (survey != NULL) {
-        dr_survey_destroy(survey);
     }
     dr_store_close(s);
     return rc;
@@ -272,10 +265,26 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err *err)
+static enum dr_code run_batches(struct stage *t, struct dr_lease *l, struct dr_step_env *env,
+                                struct dr_step_run **run, struct dr_err *err)
 {
+    struct dr_step_report report = {0};
     const struct dr_budget budget = {
         .items_max = BATCH_ITEMS, .bytes_max = batch_bytes, .ms_max = BATCH_MS};
+    DR_TRY(dr_session_open(t->context, dr_runner_find(l->store_url, l->query), l->store_url,
+                           &env->session, err));
+    dr_layout_create(&env->layout);
+    DR_TRY(dr_batch_create(&env->batch, err));
+    DR_TRY(dr_step_begin(env, l, run, err));
+    while (!report.is_done) {
+        DR_TRY(dr_step_batch(*run, &budget, &report, err));
+        DR_TRY(dr_queue_save(t->queue, l, LEASE_MS, true, err));
+    }
+    return DR_OK;
+}
+
+static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err *err)
+{
     struct dr_step_env env = {.data_dir = dr_queue_data_dir(t->queue),
                               .queue = t->queue,
                               .archive = dr_custody_step_place(t->queue, l),
@@ -283,24 +292,7 @@ static enum dr_code try_step(struct stage *t, struct dr_lease *l, struct dr_err 
                               .still_mine = still_mine,
                               .arg = t};
     struct dr_step_run *run = NULL;
-    struct dr_step_report report = {0};
-    enum dr_code rc = dr_session_open(t->context, dr_runner_find(l->store_url, l->query),
-                                      l->store_url, &env.session, err);
-    if (rc == DR_OK) {
-        dr_layout_create(&env.layout);
-    }
-    if (rc == DR_OK) {
-        rc = dr_batch_create(&env.batch, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_step_begin(&env, l, &run, err);
-    }
-    while (rc == DR_OK && !report.is_done) {
-        rc = dr_step_batch(run, &budget, &report, err);
-        if (rc == DR_OK) {
-            rc = dr_queue_save(t->queue, l, LEASE_MS, true, err);
-        }
-    }
+    enum dr_code rc = run_batches(t, l, &env, &run, err);
     dr_step_end(run);
     dr_batch_destroy(env.batch);
     dr_layout_destroy(env.layout);

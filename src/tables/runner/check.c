@@ -174,23 +174,17 @@ enum dr_code fleet_check(void *impl, const char *node, const char *text, bool is
                          struct dr_err *err)
 {
     struct fleet *f = impl;
-    struct dr_table_command c;
+    DR_AUTO(table_command) struct dr_table_command c = {0};
     if (dr_copies_is_command(text)) {
         return check_copies(text, err);
     }
     if (!dr_table_is_command(text)) {
         return fleet_creation_meets_down(f, node) ? DR_OK : check_other(f, node, text, is_now, err);
     }
-    enum dr_code rc = dr_table_command_decode(text, &c, err);
-    if (rc == DR_OK && c.shard.name != NULL) {
-        rc = dr_shard_check_name(c.shard.name, err);
+    DR_TRY(dr_table_command_decode(text, &c, err));
+    if (c.shard.name != NULL) {
+        DR_TRY(dr_shard_check_name(c.shard.name, err));
     }
-    if (rc == DR_OK) {
-        rc = fleet_check_place(&c, node, err);
-    }
-    if (rc == DR_OK && is_now && !fleet_meets_down(f, &c, node)) {
-        rc = check_now(f, &c, node, err);
-    }
-    dr_table_command_fini(&c);
-    return rc;
+    DR_TRY(fleet_check_place(&c, node, err));
+    return is_now && !fleet_meets_down(f, &c, node) ? check_now(f, &c, node, err) : DR_OK;
 }

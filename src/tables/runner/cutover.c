@@ -189,10 +189,9 @@ static enum dr_code is_captured(struct turn *t, const char *node, bool *out, str
 {
     struct dr_store *s = NULL;
     struct dr_shard_facts facts = {0};
-    enum dr_code rc = open_node(t, node, &s, err);
-    if (rc == DR_OK) {
-        rc = fleet_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
-    }
+    *out = false;
+    DR_TRY(open_node(t, node, &s, err));
+    enum dr_code rc = fleet_note(t->f, node, dr_shard_facts(s, &t->c->shard, &facts, err));
     *out = rc == DR_OK && facts.is_captured && facts.is_owned;
     t->rows_most = facts.rows > t->rows_most ? facts.rows : t->rows_most;
     return rc;
@@ -454,11 +453,6 @@ static enum dr_code compare(struct turn *t, const struct dr_table_names *names, 
     return DR_OK;
 }
 
-static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
-{
-    return rc == DR_OK ? dr_fault_pass(point, err) : rc;
-}
-
 /* ---- there ---- */
 
 /* A writer with the old map is refused by a fenced holder that leaves. If there is none, or if this
@@ -473,27 +467,24 @@ static bool needs_version(const struct turn *t)
  * fences up. A dead node's copy is cleaned up when it returns. */
 static enum dr_code settle(struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) {
-        rc = needs_version(t) ? fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err) : DR_OK;
-        if (rc == DR_OK) {
-            rc = fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err);
+    for (uint32_t i = 0; i < t->c->to.count; i++) {
+        if (needs_version(t)) {
+            DR_TRY(fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err));
         }
-        rc = pass(rc, "fleet.cutover.unfenced", err);
+        DR_TRY(fence(t, t->c->to.name[i], false, UNFENCE_WAIT_MS, err));
+        DR_TRY(dr_fault_pass("fleet.cutover.unfenced", err));
     }
-    if (rc == DR_OK) {
-        rc = fleet_fronts_follow(t->f, t->c, err);
-    }
+    DR_TRY(fleet_fronts_follow(t->f, t->c, err));
     t->until = 0;
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
+    for (uint32_t i = 0; i < t->c->from.count; i++) {
         const char *node = t->c->from.name[i];
         if (is_leaving(t, node)) {
-            rc = is_gone(t, node) ? DR_OK : hold(t, node, true, err);
-            rc = rc == DR_UNREACHABLE || rc == DR_NOT_FOUND ? DR_OK : rc;
-            rc = pass(rc, "fleet.cutover.held", err);
+            const enum dr_code rc = is_gone(t, node) ? DR_OK : hold(t, node, true, err);
+            DR_TRY(rc == DR_UNREACHABLE || rc == DR_NOT_FOUND ? DR_OK : rc);
+            DR_TRY(dr_fault_pass("fleet.cutover.held", err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Calls the switch off and lets writes continue. If that fails, the step's retry or undo removes
@@ -521,24 +512,24 @@ static void let_go(struct turn *t, bool is_capture_ours, struct dr_err *err)
 
 static enum dr_code prepare(struct turn *t, bool *is_capture_ours, struct dr_err *err)
 {
-    enum dr_code rc = catch_up(t, err);
-    if (rc == DR_OK) {
-        rc = fence_all(t, &t->c->from, "fleet.cutover.fenced", err);
-    }
-    if (rc == DR_OK) {
-        rc = follow_to_end(t, err);
-    }
-    rc = pass(rc, "fleet.cutover.followed", err);
-    if (rc == DR_OK) {
-        rc = compare(t, &t->c->to, err);
-    }
-    rc = pass(rc, "fleet.cutover.compared", err);
+    DR_TRY(catch_up(t, err));
+    DR_TRY(fence_all(t, &t->c->from, "fleet.cutover.fenced", err));
+    DR_TRY(follow_to_end(t, err));
+    DR_TRY(dr_fault_pass("fleet.cutover.followed", err));
+    DR_TRY(compare(t, &t->c->to, err));
+    DR_TRY(dr_fault_pass("fleet.cutover.compared", err));
     /* From here on the new first holder logs its changes, so that the way back loses nothing. */
-    if (rc == DR_OK && !t->is_source_first) {
+    if (!t->is_source_first) {
         *is_capture_ours = true;
-        rc = capture(t, t->c->to.name[0], true, err);
+        DR_TRY(capture(t, t->c->to.name[0], true, err));
     }
-    return pass(rc, "fleet.cutover.captured", err);
+    return dr_fault_pass("fleet.cutover.captured", err);
+}
+
+static enum dr_code find_source(struct turn *t, struct dr_err *err)
+{
+    DR_TRY(meet(t, err));
+    return choose_source(t, err);
 }
 
 enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
@@ -547,16 +538,12 @@ enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, st
     enum place place = PLACE_FROM;
     bool is_capture_ours = false;
     bool is_open = false;
-    enum dr_code rc = find_place(f, c, &place, err);
-    rc = pass(rc, "fleet.cutover.begin", err);
-    DR_TRY(rc);
+    DR_TRY(find_place(f, c, &place, err));
+    DR_TRY(dr_fault_pass("fleet.cutover.begin", err));
     if (place == PLACE_TO) {
         return settle(&t, err);
     }
-    rc = meet(&t, err);
-    if (rc == DR_OK) {
-        rc = choose_source(&t, err);
-    }
+    enum dr_code rc = find_source(&t, err);
     if (rc != DR_OK) {
         let_go(&t, false, err); /* an earlier try may have died with the fences up */
         return rc;
@@ -572,7 +559,7 @@ enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, st
         return rc;
     }
     fleet_forget_record(f);
-    DR_TRY(pass(DR_OK, "fleet.cutover.switched", err));
+    DR_TRY(dr_fault_pass("fleet.cutover.switched", err));
     return settle(&t, err);
 }
 
@@ -604,29 +591,25 @@ static enum dr_code reopen(struct turn *t, const char *node, bool is_end, struct
  * because writes there would be lost. */
 static enum dr_code settle_back(struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
-        rc = reopen(t, t->c->from.name[i], false, err);
+    for (uint32_t i = 0; i < t->c->from.count; i++) {
+        DR_TRY(reopen(t, t->c->from.name[i], false, err));
     }
-    if (rc == DR_OK) {
-        rc = pass(restore_log(t, err), "fleet.cutback.captured", err);
+    DR_TRY(restore_log(t, err));
+    DR_TRY(dr_fault_pass("fleet.cutback.captured", err));
+    for (uint32_t i = 0; i < t->c->from.count; i++) {
+        DR_TRY(reopen(t, t->c->from.name[i], true, err));
+        DR_TRY(dr_fault_pass("fleet.cutback.unfenced", err));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->from.count; i++) {
-        rc = reopen(t, t->c->from.name[i], true, err);
-        rc = pass(rc, "fleet.cutback.unfenced", err);
-    }
-    if (rc == DR_OK) {
-        rc = fleet_fronts_follow(t->f, t->c, err);
-    }
+    DR_TRY(fleet_fronts_follow(t->f, t->c, err));
     t->until = 0;
-    for (uint32_t i = 0; rc == DR_OK && i < t->c->to.count; i++) { /* as in retire.c */
-        rc = fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err);
+    for (uint32_t i = 0; i < t->c->to.count; i++) { /* as in retire.c */
+        DR_TRY(fleet_publish(t->f, &t->c->shard, t->c->to.name[i], err));
     }
     /* The log that led back goes last: a dump may be reading it. */
-    if (rc == DR_OK && strcmp(t->c->to.name[0], t->home) != 0) {
-        rc = capture(t, t->c->to.name[0], false, err);
+    if (strcmp(t->c->to.name[0], t->home) != 0) {
+        DR_TRY(capture(t, t->c->to.name[0], false, err));
     }
-    return pass(rc, "fleet.cutback.uncaptured", err);
+    return dr_fault_pass("fleet.cutback.uncaptured", err);
 }
 
 static void unfence_new_holders(struct turn *t, struct dr_err *err)
@@ -661,30 +644,20 @@ static enum dr_code prepare_back(struct turn *t, struct dr_err *err)
 {
     const struct dr_table_names living = living_of(t->c);
     const struct dr_table_names old = arriving(t);
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < old.count; i++) {
-        rc = hold(t, old.name[i], false, err);
-        if (rc == DR_OK) { /* normally done already */
-            rc = fence(t, old.name[i], true, (uint32_t)t->c->fence_ms, err);
-        }
-        rc = pass(rc, "fleet.cutback.unheld", err);
+    for (uint32_t i = 0; i < old.count; i++) {
+        DR_TRY(hold(t, old.name[i], false, err));
+        /* Normally done already. */
+        DR_TRY(fence(t, old.name[i], true, (uint32_t)t->c->fence_ms, err));
+        DR_TRY(dr_fault_pass("fleet.cutback.unheld", err));
     }
-    if (rc == DR_OK) {
-        rc = catch_up(t, err);
-    }
-    if (rc == DR_OK) {
-        rc = fence_all(t, &t->c->to, "fleet.cutback.fenced", err);
-    }
-    if (rc == DR_OK) {
-        rc = follow_to_end(t, err);
-    }
-    rc = pass(rc, "fleet.cutback.followed", err);
-    if (rc == DR_OK) {
-        rc = compare(t, &living, err);
-    }
-    rc = pass(rc, "fleet.cutback.compared", err);
+    DR_TRY(catch_up(t, err));
+    DR_TRY(fence_all(t, &t->c->to, "fleet.cutback.fenced", err));
+    DR_TRY(follow_to_end(t, err));
+    DR_TRY(dr_fault_pass("fleet.cutback.followed", err));
+    DR_TRY(compare(t, &living, err));
+    DR_TRY(dr_fault_pass("fleet.cutback.compared", err));
     /* This may wait for a dump, so it is done while the switch can still be called off. */
-    return rc == DR_OK ? restore_log(t, err) : rc;
+    return restore_log(t, err);
 }
 
 /* If this fails, let_go_back must not follow, because it would hold a half-filled copy. */
@@ -708,33 +681,30 @@ static enum dr_code rebuild_missing(struct turn *t, struct dr_err *err)
     return table_rebuild_missing(t->f, &c->shard, current, old, err);
 }
 
+static enum dr_code turn_back(struct turn *t, bool *is_open, struct dr_err *err)
+{
+    DR_TRY(find_source(t, err));
+    DR_TRY(prepare_back(t, err));
+    return agree(t, is_open, err);
+}
+
 enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, const char *node,
                            struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c, .home = node, .is_back = true};
     enum place place = PLACE_FROM;
     bool is_open = false;
-    enum dr_code rc = find_place(f, c, &place, err);
-    rc = pass(rc, "fleet.cutback.begin", err);
-    DR_TRY(rc);
+    DR_TRY(find_place(f, c, &place, err));
+    DR_TRY(dr_fault_pass("fleet.cutback.begin", err));
     if (place == PLACE_FROM) {
         return settle_back(&t, err);
     }
-    rc = rebuild_missing(&t, err);
+    enum dr_code rc = rebuild_missing(&t, err);
     if (rc != DR_OK) {
         unfence_new_holders(&t, err); /* an earlier try may have died with the fences up */
         return rc;
     }
-    rc = meet(&t, err);
-    if (rc == DR_OK) {
-        rc = choose_source(&t, err);
-    }
-    if (rc == DR_OK) {
-        rc = prepare_back(&t, err);
-    }
-    if (rc == DR_OK) {
-        rc = agree(&t, &is_open, err);
-    }
+    rc = turn_back(&t, &is_open, err);
     if (rc != DR_OK) {
         if (!is_open) {
             let_go_back(&t, err);
@@ -742,6 +712,6 @@ enum dr_code fleet_cutback(struct fleet *f, const struct dr_table_command *c, co
         return rc;
     }
     fleet_forget_record(f);
-    DR_TRY(pass(DR_OK, "fleet.cutback.switched", err));
+    DR_TRY(dr_fault_pass("fleet.cutback.switched", err));
     return settle_back(&t, err);
 }

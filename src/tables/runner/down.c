@@ -70,9 +70,8 @@ static enum dr_code stay(struct fleet *f, const json_t *record, const struct dr_
 {
     struct dr_table_names holders = living_holders(record, c->shard.name);
     struct dr_table_command rest = *c;
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < holders.count; i++) {
-        rc = fleet_clean(f, c, holders.name[i], err);
+    for (uint32_t i = 0; i < holders.count; i++) {
+        DR_TRY(fleet_clean(f, c, holders.name[i], err));
     }
     for (uint32_t i = 0; i < c->from.count; i++) {
         if (!dr_table_names_has(&holders, c->from.name[i]) &&
@@ -80,7 +79,6 @@ static enum dr_code stay(struct fleet *f, const json_t *record, const struct dr_
             rest.drop.name[rest.drop.count++] = c->from.name[i];
         }
     }
-    DR_TRY(rc);
     DR_TRY(fleet_fronts_follow(f, c, err));
     return retire(f, record, rest, err);
 }

@@ -69,7 +69,7 @@ static struct dr_front describe(const json_t *record, const struct dr_shard_id *
 static enum dr_code act(struct fleet *f, const struct dr_shard_id *id, const char *node,
                         enum action action, dr_mono_ms wait_ms, struct dr_err *err)
 {
-    json_t *record = NULL;
+    DR_AUTO(json) json_t *record = NULL;
     struct dr_store *s = NULL;
     struct dr_store *model = NULL;
     DR_TRY(fleet_read_record(f, id->table, &record, err));
@@ -111,7 +111,6 @@ out:
     json_decref(front.tables);
     json_decref(front.urls);
     json_decref(front.node_urls);
-    json_decref(record);
     return rc;
 }
 
@@ -240,9 +239,8 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
         json_decref(facts);
         facts = NULL;
         dr_err_clear(err);
-        rc = facts_on(f, id, dr_json_get_string(front, "name"), id->table, &facts, err);
-        DR_TRY(rc);
-        DR_TRY(match(f, id, facts, node, id->name, err));
+        DR_TRY(facts_on(f, id, dr_json_get_string(front, "name"), id->table, &facts, err));
+        return match(f, id, facts, node, id->name, err);
     }
     return rc;
 }
@@ -290,24 +288,26 @@ static enum dr_code complete_new(struct fleet *f, const json_t *record,
     return model != NULL ? dr_front_copy_grants(s, &front, model, err) : DR_OK;
 }
 
+static enum dr_code make_front(struct fleet *f, const struct dr_table_command *c, const char *node,
+                               struct dr_err *err)
+{
+    DR_TRY(act(f, &c->shard, node, MAKE, 0, err));
+    DR_AUTO(json) json_t *record = json_incref(f->seen.record);
+    if (is_new(record, dr_record_find(json_object_get(record, "nodes"), "name", node))) {
+        DR_TRY(complete_new(f, record, &c->shard, node, err));
+    }
+    /* It may be one that was down and has missed a switch. */
+    DR_TRY(act(f, &c->shard, node, LOCK, UPDATE_WAIT_MS, err));
+    return act(f, &c->shard, node, POINT, 0, err);
+}
+
 enum dr_code fleet_front(struct fleet *f, const struct dr_table_command *c, const char *node,
                          struct dr_err *err)
 {
     if (c->verb == DR_TC_UNFRONT) {
         return act(f, &c->shard, node, DROP, 0, err);
     }
-    enum dr_code rc = act(f, &c->shard, node, MAKE, 0, err);
-    DR_AUTO(json) json_t *record = json_incref(f->seen.record);
-    if (rc == DR_OK &&
-        is_new(record, dr_record_find(json_object_get(record, "nodes"), "name", node))) {
-        rc = complete_new(f, record, &c->shard, node, err);
-    }
-    if (rc == DR_OK) { /* it may be one that was down and has missed a switch */
-        rc = act(f, &c->shard, node, LOCK, UPDATE_WAIT_MS, err);
-    }
-    if (rc == DR_OK) {
-        rc = act(f, &c->shard, node, POINT, 0, err);
-    }
+    enum dr_code rc = make_front(f, c, node, err);
     fleet_close_node(f, node);
     return rc;
 }

@@ -76,8 +76,9 @@ static enum dr_code look_at(struct front_survey *v, const json_t *node, bool is_
     if (!dr_json_get_flag(node, "is_alive") || (!is_new && !is_tried)) {
         return DR_OK;
     }
-    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
-    if (rc == DR_OK && is_tried) {
+    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err));
+    enum dr_code rc = DR_OK;
+    if (is_tried) {
         rc = try_change(v, s, is_front ? v->id.table : shard, name, err);
     }
     if (rc == DR_OK && is_first && !is_front && v->record == NULL &&
@@ -105,11 +106,9 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
         !(is_new || (is_front && strcmp(kind, "table.undistribute") == 0))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_front_replication_risk(s, is_front && is_new, strcmp(kind, "table.distribute") == 0,
-                                       &risk, err);
-    }
+    DR_TRY(dr_shard_open(dr_json_get_string(node, "url"), &s, NULL, err));
+    enum dr_code rc = dr_front_replication_risk(s, is_front && is_new,
+                                                strcmp(kind, "table.distribute") == 0, &risk, err);
     dr_store_close(s);
     DR_TRY(rc);
     if (risk.effect == NULL) {

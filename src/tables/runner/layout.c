@@ -153,20 +153,25 @@ static enum dr_code catch_up(const struct transfer *t, dr_mono_ms until, bool *i
     return rc;
 }
 
+static enum dr_code catch_up_in_time(struct transfer *t, const struct dr_shard_id *id,
+                                     struct dr_err *err)
+{
+    bool is_done = false;
+    DR_TRY(open_transfer(t, err));
+    DR_TRY(catch_up(t, dr_mono_now() + CATCH_UP_MS, &is_done, err));
+    if (!is_done) {
+        return dr_fail(err, DR_BUSY,
+                       "table %s: changes are still to be copied before the switch; writes go on",
+                       id->table);
+    }
+    return DR_OK;
+}
+
 enum dr_code table_layout_catch_up(struct fleet *f, const struct dr_shard_id *id,
                                    const json_t *from, const json_t *to, struct dr_err *err)
 {
     struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
-    bool is_done = false;
-    enum dr_code rc = open_transfer(&t, err);
-    if (rc == DR_OK) {
-        rc = catch_up(&t, dr_mono_now() + CATCH_UP_MS, &is_done, err);
-    }
-    if (rc == DR_OK && !is_done) {
-        rc = dr_fail(err, DR_BUSY,
-                     "table %s: changes are still to be copied before the switch; writes go on",
-                     id->table);
-    }
+    enum dr_code rc = catch_up_in_time(&t, id, err);
     return close_transfer(&t, rc);
 }
 
@@ -190,26 +195,26 @@ static enum dr_code fail_different(const struct transfer *t, const struct dr_sha
         t->id->table, seen->range);
 }
 
+static enum dr_code drain_and_compare(struct transfer *t, const struct dr_shard_id *id,
+                                      dr_mono_ms until, struct dr_err *err)
+{
+    struct round round = {.left = 1};
+    struct dr_cursor start = {0};
+    struct dr_shard_compared seen = {0};
+    DR_TRY(open_transfer(t, err));
+    while (round.left > 0) {
+        DR_TRY(check_time(id, until, err));
+        DR_TRY(follow_round(t, BATCH_ROWS, &round, err));
+    }
+    DR_TRY(dr_shard_compare_layouts(&t->from, &t->to, FIRST_ROWS, &start, &seen, err));
+    return seen.is_different ? fail_different(t, &seen, err) : DR_OK;
+}
+
 enum dr_code table_layout_drain(struct fleet *f, const struct dr_shard_id *id, const json_t *from,
                                 const json_t *to, dr_mono_ms until, struct dr_err *err)
 {
     struct transfer t = {.f = f, .id = id, .from_json = from, .to_json = to};
-    struct round round = {.left = 1};
-    struct dr_cursor start = {0};
-    struct dr_shard_compared seen = {0};
-    enum dr_code rc = open_transfer(&t, err);
-    while (rc == DR_OK && round.left > 0) {
-        rc = check_time(id, until, err);
-        if (rc == DR_OK) {
-            rc = follow_round(&t, BATCH_ROWS, &round, err);
-        }
-    }
-    if (rc == DR_OK) {
-        rc = dr_shard_compare_layouts(&t.from, &t.to, FIRST_ROWS, &start, &seen, err);
-    }
-    if (rc == DR_OK && seen.is_different) {
-        rc = fail_different(&t, &seen, err);
-    }
+    enum dr_code rc = drain_and_compare(&t, id, until, err);
     return close_transfer(&t, rc == DR_OK ? check_time(id, until, err) : rc);
 }
 
@@ -233,15 +238,12 @@ static enum dr_code verify_range(const struct transfer *t, const struct dr_budge
     struct dr_shard_compared seen = {0};
     for (int tries = 0; tries < COMPARE_TRIES; tries++) {
         bool is_caught_up = false;
-        enum dr_code rc =
-            catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &is_caught_up, err);
-        if (rc == DR_OK) {
-            rc = dr_shard_compare_layouts(&t->from, &t->to, rows_of_shard + 1, cursor, &seen, err);
-        }
-        if (rc != DR_OK || !seen.is_different || seen.is_logged) {
+        DR_TRY(catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &is_caught_up, err));
+        DR_TRY(dr_shard_compare_layouts(&t->from, &t->to, rows_of_shard + 1, cursor, &seen, err));
+        if (!seen.is_different || seen.is_logged) {
             out->read = seen.rows;
-            out->is_done = rc == DR_OK && seen.is_end;
-            return rc;
+            out->is_done = seen.is_end;
+            return DR_OK;
         }
         if (!is_caught_up) {
             return DR_OK; /* the next batch goes on with the logs */

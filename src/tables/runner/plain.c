@@ -202,16 +202,10 @@ static enum dr_code note_losses(const struct passage *p, struct dr_err *err)
     DR_AUTO(json) json_t *coming = NULL;
     DR_AUTO(json) json_t *obstacles = NULL;
     DR_TRY(dr_plain_describe(w->store, &t->id, &leaving, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err)) !=
-            DR_OK ||
-        (rc = dr_plain_obstacles(w->store, &t->id, &obstacles, err)) != DR_OK ||
-        (rc = check_unbound(t, obstacles, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_plain_describe(w->is_to_plain ? w->store : w->model, &next, &coming, err));
+    DR_TRY(dr_plain_obstacles(w->store, &t->id, &obstacles, err));
+    DR_TRY(check_unbound(t, obstacles, err));
     const json_t *traits = json_object_get(leaving, "traits");
-    DR_TRY(rc);
     for (size_t i = 0; i < json_array_size(traits); i++) {
         const char *trait = json_string_value(json_array_get(traits, i));
         DR_TRY(dr_record_lists(coming, "traits", trait) ? DR_OK : note_loss(t, trait, err));
@@ -242,33 +236,29 @@ static enum dr_code open_passage(struct passage *p, struct dr_err *err)
     return open_node(t, model_node, &p->swap.model, err);
 }
 
+static enum dr_code catch_up_and_swap(struct passage *p, struct task *t, struct dr_err *err)
+{
+    DR_TRY(table_layout_catch_up(t->f, &t->id, p->from, p->to, err));
+    DR_TRY(open_passage(p, err));
+    t->f->is_lending = true;
+    enum dr_code rc = dr_swap_run(&p->swap, err);
+    t->f->is_lending = false;
+    return rc;
+}
+
 static enum dr_code pass(struct passage *p, struct dr_err *err)
 {
     struct task *t = p->task;
-    enum dr_code rc = t->has_front && !p->swap.is_to_plain ? renew_front(t, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = open_passage(p, err);
+    DR_TRY(t->has_front && !p->swap.is_to_plain ? renew_front(t, err) : DR_OK);
+    DR_TRY(open_passage(p, err));
+    if (!p->swap.is_undo) {
+        DR_TRY(check_unchanged(p, err));
     }
-    if (rc == DR_OK && !p->swap.is_undo) {
-        rc = check_unchanged(p, err);
+    if (p->swap.is_to_plain ? t->has_front : p->swap.is_undo) {
+        DR_TRY(note_losses(p, err));
     }
-    if (rc == DR_OK && (p->swap.is_to_plain ? t->has_front : p->swap.is_undo)) {
-        rc = note_losses(p, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, NULL, err);
-    }
-    if (rc == DR_OK) {
-        rc = table_layout_catch_up(t->f, &t->id, p->from, p->to, err);
-    }
-    if (rc == DR_OK) {
-        rc = open_passage(p, err);
-    }
-    if (rc == DR_OK) {
-        t->f->is_lending = true;
-        rc = dr_swap_run(&p->swap, err);
-        t->f->is_lending = false;
-    }
+    DR_TRY(dr_shard_open(dr_record_node_url(t->record, t->node), &p->swap.second, NULL, err));
+    enum dr_code rc = catch_up_and_swap(p, t, err);
     dr_store_close(p->swap.second);
     return rc;
 }
@@ -356,6 +346,18 @@ static enum dr_code run_action(struct task *t, const struct action *a, struct dr
     return pass_point(a, ".done", err);
 }
 
+static enum dr_code run_if_held(struct fleet *f, struct task *t, const struct action *a,
+                                struct dr_err *err)
+{
+    DR_TRY(fleet_read_record(f, t->id.table, &t->record, err));
+    if (strcmp(dr_json_get_string(t->record, "operation"), t->id.operation) != 0) {
+        return dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
+                       t->id.table);
+    }
+    t->has_front = strcmp(dr_json_get_string(t->record, "routing"), "front") == 0;
+    return run_action(t, a, err);
+}
+
 enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, const char *node,
                              struct dr_err *err)
 {
@@ -371,15 +373,7 @@ enum dr_code table_plain_run(struct fleet *f, const struct dr_table_command *c, 
     t.id.lock_ms = (uint32_t)c->fence_ms / DR_SWAP_LOCK_SHARE;
     t.parked = dr_shard_stem(t.id.table, DR_PARKED_PLAIN);
     t.spare = dr_shard_stem(t.id.table, DR_FRONT_SPARE);
-    enum dr_code rc = fleet_read_record(f, t.id.table, &t.record, err);
-    if (rc == DR_OK && strcmp(dr_json_get_string(t.record, "operation"), t.id.operation) != 0) {
-        rc = dr_fail(err, DR_CONFLICT, "table %s is not held by this operation any more",
-                     t.id.table);
-    }
-    if (rc == DR_OK) {
-        t.has_front = strcmp(dr_json_get_string(t.record, "routing"), "front") == 0;
-        rc = run_action(&t, a, err);
-    }
+    enum dr_code rc = run_if_held(f, &t, a, err);
     json_decref(t.record);
     return rc;
 }

@@ -33,12 +33,9 @@ static const char *url_in_schema(struct dr_arena *a, const json_t *request)
     if (dot == NULL || parts.hosts.at == NULL) {
         return url;
     }
-    for (const char *at = table; schema != NULL && at < dot; at++) {
+    for (const char *at = table; at < dot; at++) {
         schema = dr_arena_printf(a, isalnum((unsigned char)*at) || *at == '_' ? "%s%c" : "%s%%%02X",
                                  schema, (unsigned char)*at);
-    }
-    if (schema == NULL) {
-        return NULL;
     }
     if (strcmp(dr_table_engine_of(url), "postgres") == 0) {
         return dr_arena_printf(a, "%s%cschema=%s", url, parts.options.at == NULL ? '?' : '&',
@@ -95,10 +92,9 @@ enum dr_code table_plain_new_node(struct dr_arena *a, const json_t *request, con
         return DR_OK;
     }
     out->url = url_in_schema(a, request);
-    const char *name = out->url == NULL ? NULL : dr_table_name_of_url(a, out->url);
-    out->name =
-        name == NULL ? NULL : dr_arena_printf(a, "%s@%s", is_front ? "front" : DESTINATION, name);
-    return out->name == NULL ? dr_fail_nomem(err) : DR_OK;
+    out->name = dr_arena_printf(a, "%s@%s", is_front ? "front" : DESTINATION,
+                                dr_table_name_of_url(a, out->url));
+    return DR_OK;
 }
 
 /* --- facts --- */

@@ -47,27 +47,30 @@ static enum dr_code rebuild(const struct rebuild *r, struct dr_store *s,
     return dr_shard_hold(s, &r->id, true, err);
 }
 
-static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node,
-                                       struct dr_err *err)
+static enum dr_code rebuild_on_node(const struct rebuild *r, const char *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     struct dr_shard_facts facts = {0};
     struct dr_shard_id marked = r->id;
     bool is_partial = false;
     marked.operation = REBUILDING;
-    enum dr_code rc = fleet_open_node(r->f, r->id.table, node, &s, err);
-    if (rc == DR_OK) {
-        rc = dr_shard_facts(s, &r->id, &facts, err);
+    DR_TRY(fleet_open_node(r->f, r->id.table, node, &s, err));
+    DR_TRY(dr_shard_facts(s, &r->id, &facts, err));
+    if (facts.exists) {
+        DR_TRY(table_is_made_by(s, &marked, &is_partial, err));
     }
-    if (rc == DR_OK && facts.exists) {
-        rc = table_is_made_by(s, &marked, &is_partial, err);
+    if (!facts.is_held && (!facts.exists || is_partial)) {
+        /* Writers with the old map must not use it. */
+        DR_TRY(fleet_publish(r->f, &r->id, node, err));
+        DR_TRY(rebuild(r, s, &marked, err));
     }
-    if (rc == DR_OK && !facts.is_held && (!facts.exists || is_partial)) {
-        rc = fleet_publish(r->f, &r->id, node, err); /* writers with the old map must not use it */
-        if (rc == DR_OK) {
-            rc = rebuild(r, s, &marked, err);
-        }
-    }
+    return DR_OK;
+}
+
+static enum dr_code rebuild_if_missing(const struct rebuild *r, const char *node,
+                                       struct dr_err *err)
+{
+    enum dr_code rc = rebuild_on_node(r, node, err);
     return fleet_note(r->f, node, rc);
 }
 

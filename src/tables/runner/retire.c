@@ -88,6 +88,22 @@ static bool has_lost_shard(const json_t *record)
     return false;
 }
 
+static enum dr_code close_log(struct fleet *f, const struct dr_table_command *c, const char *node,
+                              struct dr_shard_facts *facts, struct dr_err *err)
+{
+    struct dr_store *s = NULL;
+    DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
+    DR_TRY(dr_shard_facts(s, &c->shard, facts, err));
+    if (facts->is_captured || facts->log_rows > 0) {
+        DR_TRY(dr_shard_capture(s, &c->shard, false, err));
+    }
+    if (facts->exists && facts->is_owned) {
+        /* Removes a fence that a reader allowed only to be switched off. */
+        DR_TRY(dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err));
+    }
+    return DR_OK;
+}
+
 /* Removes the move's logs, and checks that a holder has the shard, so that the last copy is never
  * dropped. */
 static enum dr_code close_logs(struct fleet *f, const json_t *record,
@@ -101,19 +117,8 @@ static enum dr_code close_logs(struct fleet *f, const json_t *record,
                        holder)
     {
         struct dr_shard_facts facts = {0};
-        struct dr_store *s = NULL;
         const char *node = json_string_value(holder);
-        rc = fleet_open_node(f, c->shard.table, node, &s, err);
-        if (rc == DR_OK) {
-            rc = dr_shard_facts(s, &c->shard, &facts, err);
-        }
-        if (rc == DR_OK && (facts.is_captured || facts.log_rows > 0)) {
-            rc = dr_shard_capture(s, &c->shard, false, err);
-        }
-        if (rc == DR_OK && facts.exists && facts.is_owned) {
-            /* Removes a fence that a reader allowed only to be switched off. */
-            rc = dr_shard_fence(s, &c->shard, false, DR_SHARD_FENCE_WAIT_MS, err);
-        }
+        rc = close_log(f, c, node, &facts, err);
         if (fleet_note(f, node, rc) != DR_OK) {
             return rc;
         }
@@ -245,24 +250,26 @@ static bool is_held_at(const json_t *record, const struct dr_table_command *c)
     return false;
 }
 
+static enum dr_code clean_opened(struct fleet *f, const struct dr_table_command *c,
+                                 const json_t *record, struct dr_store *s, struct dr_err *err)
+{
+    const struct dr_identity self = dr_identity_of(f->catalog);
+    bool is_claimed = false;
+    bool is_same = is_of(record, "uuid", c->shard.owner);
+    DR_TRY(dr_identity_check(&self, s, &c->shard, &is_claimed, err));
+    if (is_claimed && is_same && dr_shard_is_supported(s)) {
+        DR_TRY(dr_shard_publish(s, &c->shard, dr_json_get_integer(record, "version"), err));
+    }
+    return clean_node(c, s, record, is_same && is_held_at(record, c), err);
+}
+
 /* For a node that the catalog may have forgotten. */
 static enum dr_code clean_at_url(struct fleet *f, const struct dr_table_command *c,
                                  const json_t *record, struct dr_err *err)
 {
-    const struct dr_identity self = dr_identity_of(f->catalog);
     struct dr_store *s = NULL;
-    bool is_claimed = false;
-    bool is_same = is_of(record, "uuid", c->shard.owner);
-    enum dr_code rc = dr_shard_open(c->url, &s, NULL, err);
-    if (rc == DR_OK) {
-        rc = dr_identity_check(&self, s, &c->shard, &is_claimed, err);
-    }
-    if (rc == DR_OK && is_claimed && is_same && dr_shard_is_supported(s)) {
-        rc = dr_shard_publish(s, &c->shard, dr_json_get_integer(record, "version"), err);
-    }
-    if (rc == DR_OK) {
-        rc = clean_node(c, s, record, is_same && is_held_at(record, c), err);
-    }
+    DR_TRY(dr_shard_open(c->url, &s, NULL, err));
+    enum dr_code rc = clean_opened(f, c, record, s, err);
     dr_store_close(s);
     return rc;
 }

@@ -120,12 +120,11 @@ static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_tab
 {
     DR_AUTO(json) json_t *record = NULL;
     struct dr_store *s = NULL;
-    enum dr_code rc = dr_identity_adopt(f->catalog, err);
+    DR_TRY(dr_identity_adopt(f->catalog, err));
     const struct dr_identity self = dr_identity_of(f->catalog);
-    DR_TRY(rc);
     DR_TRY(fleet_read_record(f, c->shard.table, &record, err));
-    DR_TRY(fleet_open_node(f, NULL, node, &s,
-                           err)); /* by the record just read, without asking whose the table is */
+    /* By the record just read, without asking whose the table is. */
+    DR_TRY(fleet_open_node(f, NULL, node, &s, err));
     return fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err));
 }
 
@@ -267,10 +266,25 @@ static enum dr_code lose_answer(const struct dr_table_command *c, struct dr_err 
                          dr_table_verb_name(c->verb));
 }
 
+static enum dr_code decode_and_run(struct fleet *f, const char *node, const char *text,
+                                   struct dr_table_command *c, struct dr_err *err)
+{
+    DR_TRY(dr_table_command_decode(text, c, err));
+    if (c->fence_ms > 0 && f->tuned_fence_ms > 0) {
+        c->fence_ms = f->tuned_fence_ms;
+        c->shard.lock_ms = (uint32_t)c->fence_ms;
+    }
+    DR_TRY(pass_verb(c, "", err));
+    if (c->verb == DR_TC_EXEC) {
+        DR_TRY(table_guard_legal(f, c->shard.table, c->statement, err));
+    }
+    return run(f, node, c, err);
+}
+
 enum dr_code fleet_command(void *impl, const char *node, const char *text, struct dr_err *err)
 {
     struct fleet *f = impl;
-    struct dr_table_command c;
+    DR_AUTO(table_command) struct dr_table_command c = {0};
     struct dr_store *store = NULL;
     if (dr_copies_is_command(text)) {
         return dr_copies_run(f->catalog, text, err);
@@ -282,25 +296,11 @@ enum dr_code fleet_command(void *impl, const char *node, const char *text, struc
         DR_TRY(fleet_open_node(f, NULL, node, &store, err));
         return fleet_note(f, node, dr_store_command(store, FLEET_INNER_NODE, text, err));
     }
-    enum dr_code rc = dr_table_command_decode(text, &c, err);
-    if (rc == DR_OK && c.fence_ms > 0 && f->tuned_fence_ms > 0) {
-        c.fence_ms = f->tuned_fence_ms;
-        c.shard.lock_ms = (uint32_t)c.fence_ms;
-    }
-    if (rc == DR_OK) {
-        rc = pass_verb(&c, "", err);
-    }
-    if (rc == DR_OK && c.verb == DR_TC_EXEC) {
-        rc = table_guard_legal(f, c.shard.table, c.statement, err);
-    }
-    if (rc == DR_OK) {
-        rc = run(f, node, &c, err);
-    }
+    enum dr_code rc = decode_and_run(f, node, text, &c, err);
     fleet_fronts_unlock(f);
     if (rc == DR_OK) {
         rc = lose_answer(&c, err);
     }
-    dr_table_command_fini(&c);
     if (rc == DR_NOT_FOUND) { /* the command may have changed the record */
         fleet_forget_record(f);
     }
@@ -309,35 +309,43 @@ enum dr_code fleet_command(void *impl, const char *node, const char *text, struc
 
 /* ---- copy steps ---- */
 
+static enum dr_code move_rows(struct fleet *f, const struct dr_table_command *c,
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *out, struct dr_err *err)
+{
+    struct dr_store *source = NULL;
+    struct dr_store *target[DR_TABLE_NAMES_MAX];
+    uint64_t left = 0;
+    if (fleet_meets_down(f, c, c->source)) {
+        DR_TRY(fleet_run_without_down(f, c, c->source, err));
+    }
+    DR_TRY(fleet_open_node(f, c->shard.table, c->source, &source, err));
+    for (uint32_t i = 0; i < c->to.count; i++) {
+        DR_TRY(fleet_open_node(f, c->shard.table, c->to.name[i], &target[i], err));
+    }
+    enum dr_code rc = DR_OK;
+    if (c->verb == DR_TC_COPY) {
+        DR_TRY(dr_shard_copy(source, target, c->to.count, &c->shard, budget, cursor, &out->items,
+                             &out->bytes, &out->is_done, err));
+        for (uint32_t i = 0; out->is_done && i < c->to.count; i++) {
+            DR_TRY(dr_shard_analyze(target[i], &c->shard, err));
+        }
+    } else if (c->verb == DR_TC_VERIFY) {
+        DR_TRY(fleet_verify(f, c, source, target, budget, cursor, out, err));
+    } else {
+        rc = dr_shard_follow(source, target, c->to.count, &c->shard, budget, &out->items, &left,
+                             err);
+        out->is_done = rc == DR_OK && left <= c->left_max;
+    }
+    return rc;
+}
+
 /* One batch of a shard that moves. */
 static enum dr_code move_batch(struct fleet *f, const struct dr_table_command *c,
                                const struct dr_budget *budget, struct dr_cursor *cursor,
                                struct dr_step_report *out, struct dr_err *err)
 {
-    struct dr_store *source = NULL;
-    struct dr_store *target[DR_TABLE_NAMES_MAX];
-    uint64_t left = 0;
-    enum dr_code rc =
-        fleet_meets_down(f, c, c->source) ? fleet_run_without_down(f, c, c->source, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = fleet_open_node(f, c->shard.table, c->source, &source, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && i < c->to.count; i++) {
-        rc = fleet_open_node(f, c->shard.table, c->to.name[i], &target[i], err);
-    }
-    if (rc == DR_OK && c->verb == DR_TC_COPY) {
-        rc = dr_shard_copy(source, target, c->to.count, &c->shard, budget, cursor, &out->items,
-                           &out->bytes, &out->is_done, err);
-        for (uint32_t i = 0; rc == DR_OK && out->is_done && i < c->to.count; i++) {
-            rc = dr_shard_analyze(target[i], &c->shard, err);
-        }
-    } else if (rc == DR_OK && c->verb == DR_TC_VERIFY) {
-        rc = fleet_verify(f, c, source, target, budget, cursor, out, err);
-    } else if (rc == DR_OK) {
-        rc = dr_shard_follow(source, target, c->to.count, &c->shard, budget, &out->items, &left,
-                             err);
-        out->is_done = rc == DR_OK && left <= c->left_max;
-    }
+    enum dr_code rc = move_rows(f, c, budget, cursor, out, err);
     (void)fleet_note(f, c->source, rc); /* whichever it was */
     for (uint32_t i = 0; i < c->to.count; i++) {
         (void)fleet_note(f, c->to.name[i], rc);
@@ -349,24 +357,18 @@ enum dr_code fleet_copy(void *impl, const struct dr_step_env *env, struct dr_lea
                         const struct dr_budget *budget, struct dr_cursor *cursor,
                         struct dr_step_report *out, struct dr_err *err)
 {
-    struct dr_table_command c = {0};
-    enum dr_code rc = dr_table_command_decode(lease->query, &c, err);
+    DR_AUTO(table_command) struct dr_table_command c = {0};
+    DR_TRY(dr_table_command_decode(lease->query, &c, err));
     const bool is_move = c.verb == DR_TC_COPY || c.verb == DR_TC_FOLLOW || c.verb == DR_TC_VERIFY;
     const bool is_spread =
         c.verb == DR_TC_SPREAD || c.verb == DR_TC_SPREAD_LOG || c.verb == DR_TC_SPREAD_VERIFY;
-    if (rc == DR_OK && !is_move && !is_spread) {
-        rc = dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
+    if (!is_move && !is_spread) {
+        return dr_fail(err, DR_INPUT, "\"%s\" is not a copy step", dr_table_verb_name(c.verb));
     }
-    if (rc == DR_OK) {
-        rc = pass_verb(&c, "", err);
-    }
-    if (rc == DR_OK) {
-        rc = (is_move ? move_batch : table_layout_batch)(impl, &c, budget, cursor, out, err);
-    }
+    DR_TRY(pass_verb(&c, "", err));
+    enum dr_code rc =
+        (is_move ? move_batch : table_layout_batch)(impl, &c, budget, cursor, out, err);
     out->read += out->items;
-    if (rc == DR_OK) {
-        rc = lose_answer(&c, err);
-    }
-    dr_table_command_fini(&c);
-    return rc;
+    DR_TRY(rc);
+    return lose_answer(&c, err);
 }

@@ -173,7 +173,7 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 static enum dr_code look_at(struct prober *p, const char *url, json_t *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    char *current = NULL;
+    DR_AUTO(free) char *current = NULL;
     if (json_object_get(p->silent, url) != NULL) {
         return dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(p->silent, url));
     }
@@ -190,7 +190,6 @@ static enum dr_code look_at(struct prober *p, const char *url, json_t *node, str
     if (rc == DR_OK) {
         rc = dr_shard_is_supported(s) ? look_at_sql(p, s, node, err) : ask_store(p, s, node, err);
     }
-    dr_free(current);
     dr_store_close(s);
     return rc;
 }
@@ -323,10 +322,7 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
     out->collection = dr_arena_alloc(a, (count + 1) * sizeof *out->collection);
     json_array_foreach(p->nodes, i, one)
     {
-        out->node[out->node_count] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
-        if (out->node[out->node_count++] == NULL) {
-            return dr_fail_nomem(err);
-        }
+        out->node[out->node_count++] = dr_arena_strdup(a, dr_json_get_string(one, "name"));
     }
     json_array_foreach(shards, i, one)
     {
@@ -413,20 +409,25 @@ static enum dr_code survey_job(struct fleet *f, struct prober *p, json_t **out, 
     return rc == DR_OK || rc == DR_NOT_FOUND ? survey_table(p, out, err) : rc;
 }
 
+static enum dr_code read_survey(void *impl, struct prober *p, const char *spec,
+                                struct dr_survey *survey, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *extra = NULL;
+    DR_TRY(dr_json_parse("request", spec, strlen(spec), &p->request, err));
+    DR_TRY(survey_job(impl, p, &extra, err));
+    DR_AUTO(free) char *text = dr_json_text_in_order(extra);
+    survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
+    if (survey->extra == NULL) {
+        return dr_fail_text(err);
+    }
+    return fill(p, survey, err);
+}
+
 static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *survey,
                                struct dr_err *err)
 {
     struct prober p = {.arena = survey->arena, .spec = spec, .silent = json_object()};
-    DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("request", spec, strlen(spec), &p.request, err);
-    if (rc == DR_OK) {
-        rc = survey_job(impl, &p, &extra, err);
-    }
-    if (rc == DR_OK) {
-        DR_AUTO(free) char *text = dr_json_text_in_order(extra);
-        survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
-        rc = survey->extra == NULL ? dr_fail_text(err) : fill(&p, survey, err);
-    }
+    enum dr_code rc = read_survey(impl, &p, spec, survey, err);
     json_decref(p.request);
     json_decref(p.record);
     json_decref(p.nodes);

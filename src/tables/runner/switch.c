@@ -66,11 +66,6 @@ static enum dr_code each(const struct turn *t, const json_t *layout,
     return table_layout_each(t->f, &t->c->shard, layout, action, 0, err);
 }
 
-static enum dr_code pass(enum dr_code rc, const char *point, struct dr_err *err)
-{
-    return rc == DR_OK ? dr_fault_pass(point, err) : rc;
-}
-
 /* When all old tables are rebuilt, nothing that was logged is needed. Dropping them is therefore
  * the user's way back after a TRUNCATE or a lost log. */
 static enum dr_code restart_logs_if_all_gone(const struct turn *t, struct dr_err *err)
@@ -88,44 +83,29 @@ static enum dr_code restart_logs_if_all_gone(const struct turn *t, struct dr_err
 /* Old tables are held without their logs, and stay fenced until the catalog names them. */
 static enum dr_code prepare(const struct turn *t, struct dr_err *err)
 {
-    enum dr_code rc = t->is_back ? restart_logs_if_all_gone(t, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err);
+    DR_TRY(t->is_back ? restart_logs_if_all_gone(t, err) : DR_OK);
+    DR_TRY(each(t, t->from, TABLE_LAYOUT_CHECK_LOG, err));
+    if (t->is_back) {
+        DR_TRY(table_rebuild_missing(t->f, &t->c->shard, t->from, t->to, err));
+        DR_TRY(each(t, t->to, TABLE_LAYOUT_UNHOLD, err));
+    } else { /* no map names them; a switch back has left them fenced */
+        DR_TRY(each(t, t->to, TABLE_LAYOUT_UNFENCE, err));
     }
-    if (rc == DR_OK && t->is_back) {
-        rc = table_rebuild_missing(t->f, &t->c->shard, t->from, t->to, err);
-    }
-    if (rc == DR_OK && t->is_back) {
-        rc = each(t, t->to, TABLE_LAYOUT_UNHOLD, err);
-    }
-    if (rc == DR_OK && !t->is_back) { /* no map names them; a switch back has left them fenced */
-        rc = each(t, t->to, TABLE_LAYOUT_UNFENCE, err);
-    }
-    if (rc == DR_OK) {
-        rc = each(t, t->to, TABLE_LAYOUT_CAPTURE, err);
-    }
-    if (rc == DR_OK) {
-        rc = each(t, t->from, TABLE_LAYOUT_ARM, err);
-    }
-    if (rc == DR_OK) {
-        rc = table_layout_catch_up(t->f, &t->c->shard, t->from, t->to, err);
-    }
-    return pass(rc, "fleet.switch.prepared", err);
+    DR_TRY(each(t, t->to, TABLE_LAYOUT_CAPTURE, err));
+    DR_TRY(each(t, t->from, TABLE_LAYOUT_ARM, err));
+    DR_TRY(table_layout_catch_up(t->f, &t->c->shard, t->from, t->to, err));
+    return dr_fault_pass("fleet.switch.prepared", err);
 }
 
 static enum dr_code stop_writes(const struct turn *t, struct dr_err *err)
 {
     const struct dr_shard_id *id = &t->c->shard;
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)t->c->fence_ms;
-    enum dr_code rc = fleet_fronts_lock(t->f, id, until, err);
-    if (rc == DR_OK) {
-        rc = table_layout_each(t->f, id, t->from, TABLE_LAYOUT_FENCE, until, err);
-    }
-    rc = pass(rc, "fleet.switch.fenced", err);
-    if (rc == DR_OK) {
-        rc = table_layout_drain(t->f, id, t->from, t->to, until, err);
-    }
-    return pass(rc, "fleet.switch.followed", err);
+    DR_TRY(fleet_fronts_lock(t->f, id, until, err));
+    DR_TRY(table_layout_each(t->f, id, t->from, TABLE_LAYOUT_FENCE, until, err));
+    DR_TRY(dr_fault_pass("fleet.switch.fenced", err));
+    DR_TRY(table_layout_drain(t->f, id, t->from, t->to, until, err));
+    return dr_fault_pass("fleet.switch.followed", err);
 }
 
 static enum dr_code publish(const struct turn *t, struct dr_err *err)
@@ -143,13 +123,13 @@ static enum dr_code publish(const struct turn *t, struct dr_err *err)
 /* Lets writes go to the layout that the catalog names. */
 static enum dr_code open_layout(const struct turn *t, const json_t *layout, struct dr_err *err)
 {
-    enum dr_code rc =
-        pass(each(t, layout, TABLE_LAYOUT_UNFENCE, err), "fleet.switch.unfenced", err);
-    if (rc == DR_OK && !t->is_pointed) {
-        rc = fleet_fronts_follow(t->f, t->c, err);
+    DR_TRY(each(t, layout, TABLE_LAYOUT_UNFENCE, err));
+    DR_TRY(dr_fault_pass("fleet.switch.unfenced", err));
+    if (!t->is_pointed) {
+        DR_TRY(fleet_fronts_follow(t->f, t->c, err));
     }
-    rc = pass(rc, "fleet.switch.pointed", err);
-    return rc == DR_OK ? publish(t, err) : rc;
+    DR_TRY(dr_fault_pass("fleet.switch.pointed", err));
+    return publish(t, err);
 }
 
 /* The old tables are renamed, so that no reader gets their rows. After a switch back, the new ones
@@ -160,7 +140,8 @@ static enum dr_code settle(const struct turn *t, struct dr_err *err)
     if (t->is_back) {
         return DR_OK;
     }
-    DR_TRY(pass(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err), "fleet.switch.uncaptured", err));
+    DR_TRY(each(t, t->from, TABLE_LAYOUT_UNCAPTURE, err));
+    DR_TRY(dr_fault_pass("fleet.switch.uncaptured", err));
     return each(t, t->from, TABLE_LAYOUT_HOLD, err);
 }
 
@@ -186,15 +167,15 @@ static enum dr_code turn_over(struct turn *t, struct dr_err *err)
     if (rc != DR_OK && !is_open) {
         let_go(t, err);
     }
-    rc = pass(rc, "fleet.switch.switched", err);
     DR_TRY(rc);
+    DR_TRY(dr_fault_pass("fleet.switch.switched", err));
     if (t->is_back) {
         DR_TRY(each(t, t->to, TABLE_LAYOUT_ARM, err));
     }
     /* the least that writers need; the rest is done while they work */
-    rc = fleet_fronts_follow(t->f, t->c, err);
-    t->is_pointed = rc == DR_OK;
-    return rc == DR_OK ? settle(t, err) : rc;
+    DR_TRY(fleet_fronts_follow(t->f, t->c, err));
+    t->is_pointed = true;
+    return settle(t, err);
 }
 
 static enum dr_code run_turn(struct turn *t, struct dr_err *err)

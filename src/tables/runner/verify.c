@@ -61,18 +61,17 @@ static enum dr_code drain(struct verify *v, struct dr_err *err)
 {
     struct dr_budget budget = v->budget;
     dr_mono_ms until = dr_mono_now() + (dr_mono_ms)budget.ms_max;
-    enum dr_code rc = DR_OK;
     budget.items_max = FOLLOW_ROWS;
     v->left = 0;
-    while (rc == DR_OK && v->fresh_count > 0) {
+    while (v->fresh_count > 0) {
         uint64_t applied = 0;
-        rc = dr_shard_follow(v->source, v->fresh, v->fresh_count, &v->c->shard, &budget, &applied,
-                             &v->left, err);
+        DR_TRY(dr_shard_follow(v->source, v->fresh, v->fresh_count, &v->c->shard, &budget, &applied,
+                               &v->left, err));
         if (v->left <= FOLLOW_ENOUGH || dr_mono_now() >= until) {
             break;
         }
     }
-    return rc == DR_OK ? dr_fault_pass("fleet.verify.followed", err) : rc;
+    return dr_fault_pass("fleet.verify.followed", err);
 }
 
 static enum dr_code compare(struct verify *v, struct dr_store *const *target, uint32_t count,
