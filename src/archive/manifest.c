@@ -87,8 +87,8 @@ enum dr_code dr_manifest_save(const struct dr_archive_location *place, const str
                                       text, bytes + 1, err);
 }
 
-static enum dr_code get_and_parse(const struct dr_repository *r, const char *name, json_t **out,
-                                  uint64_t bytes, char *text, struct dr_err *err)
+static enum dr_code get_and_parse(const struct dr_repository *r, const char *name, char *text,
+                                  uint64_t bytes, json_t **out, struct dr_err *err)
 {
     size_t got = 0;
     DR_TRY(r->ops->get(r, name, 0, text, (size_t)bytes + 1, &got, err));
@@ -111,7 +111,7 @@ static enum dr_code fetch(const struct dr_repository *r, const char *name, json_
     if (text == NULL) {
         return dr_fail_nomem(err);
     }
-    enum dr_code rc = get_and_parse(r, name, out, bytes, text, err);
+    enum dr_code rc = get_and_parse(r, name, text, bytes, out, err);
     return rc == DR_INPUT ? DR_CORRUPT : rc;
 }
 

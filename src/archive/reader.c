@@ -16,8 +16,9 @@ struct dr_archive_reader {
     size_t section_bytes;
 };
 
-static enum dr_code unlock_and_scan(const struct dr_archive_known *known, bool needs_key,
-                                    struct dr_archive_reader *r, struct dr_err *err)
+static enum dr_code unlock_and_scan(struct dr_archive_reader *r,
+                                    const struct dr_archive_known *known, bool needs_key,
+                                    struct dr_err *err)
 {
     DR_TRY(archive_unlock(&r->segment, needs_key, err));
     return archive_scan(&r->segment, known->context, ARCHIVE_BY_HEADER, err);
@@ -30,7 +31,7 @@ static enum dr_code open_reader(const struct dr_archive_location *place,
     *out = NULL;
     struct dr_archive_reader *r = dr_calloc(1, sizeof *r);
     archive_segment_init(&r->segment, place, known);
-    enum dr_code rc = unlock_and_scan(known, needs_key, r, err);
+    enum dr_code rc = unlock_and_scan(r, known, needs_key, err);
     if (rc != DR_OK) {
         dr_archive_read_close(r);
         return rc;
@@ -243,7 +244,7 @@ static enum dr_code refuse_frame(struct archive_segment *s, uint64_t n, struct d
                    s->path, n, frame->offset);
 }
 
-static enum dr_code load_frame(struct dr_archive_reader *r, uint64_t n, struct archive_segment *s,
+static enum dr_code load_frame(struct dr_archive_reader *r, struct archive_segment *s, uint64_t n,
                                struct dr_err *err)
 {
     if (s->entry[n].frame.is_damaged) {
@@ -266,7 +267,7 @@ enum dr_code dr_archive_read(struct dr_archive_reader *r, uint64_t n,
         return dr_fail(err, DR_NOT_FOUND, "%s: has %" PRIu64 " frames, and no frame %" PRIu64,
                        s->path, s->summary.frames, n);
     }
-    enum dr_code rc = load_frame(r, n, s, err);
+    enum dr_code rc = load_frame(r, s, n, err);
     if (rc != DR_OK) {
         r->has_schema = false;
         return rc == DR_CORRUPT ? refuse_frame(s, n, err) : rc;

@@ -73,8 +73,8 @@ static enum dr_code check_manifest(struct removal *r, struct dr_err *err)
     return rc;
 }
 
-static enum dr_code remove_contents(char *folder, const struct dr_repository *repository,
-                                    struct removal *r, struct dr_err *err)
+static enum dr_code remove_contents(struct removal *r, const struct dr_repository *repository,
+                                    const char *folder, struct dr_err *err)
 {
     DR_TRY(check_manifest(r, err));
     DR_TRY(repository->ops->list(repository, folder, remove_entry, r, err));
@@ -93,7 +93,7 @@ enum dr_code dr_archive_remove(const struct dr_archive_location *place, uint64_t
     struct removal r = {.place = *place};
     (void)archive_folder_name(place->op_id, folder);
     (void)archive_manifest_name(place->op_id, r.manifest);
-    enum dr_code rc = remove_contents(folder, repository, &r, err);
+    enum dr_code rc = remove_contents(&r, repository, folder, err);
     if (bytes_out != NULL) {
         *bytes_out = r.bytes;
     }

@@ -110,7 +110,7 @@ static int end_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     return 0;
 }
 
-static enum dr_code encode_snapshot(struct raft_buffer **bufs, struct dr_node *n,
+static enum dr_code encode_snapshot(struct dr_node *n, struct raft_buffer **bufs,
                                     struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
@@ -135,7 +135,7 @@ static int write_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsi
 {
     struct dr_node *n = fsm->data;
     struct dr_err err = {0};
-    enum dr_code rc = encode_snapshot(bufs, n, &err);
+    enum dr_code rc = encode_snapshot(n, bufs, &err);
     if (rc != DR_OK) {
         dr_log_err(n->config.log, DR_LOG_WARN, "raft snapshot not made", &err);
     }

@@ -184,17 +184,17 @@ static bool selects_key(const json_t *hold, const char *key, size_t len)
     const json_t *patterns = json_object_get(hold, "match");
     const json_t *prefixes = json_object_get(hold, "prefixes");
     const json_t *keys = json_object_get(hold, "keys");
-    bool is_so =
+    bool is_selected =
         (patterns == NULL && prefixes == NULL && keys == NULL) || is_listed(keys, key, len);
-    for (size_t i = 0; !is_so && i < json_array_size(patterns); i++) {
-        is_so = fits_pattern(json_string_value(json_array_get(patterns, i)), key, len);
+    for (size_t i = 0; !is_selected && i < json_array_size(patterns); i++) {
+        is_selected = fits_pattern(json_string_value(json_array_get(patterns, i)), key, len);
     }
-    for (size_t i = 0; !is_so && i < json_array_size(prefixes); i++) {
+    for (size_t i = 0; !is_selected && i < json_array_size(prefixes); i++) {
         const json_t *prefix = json_array_get(prefixes, i);
-        is_so = json_string_length(prefix) <= len &&
-                memcmp(json_string_value(prefix), key, json_string_length(prefix)) == 0;
+        is_selected = json_string_length(prefix) <= len &&
+                      memcmp(json_string_value(prefix), key, json_string_length(prefix)) == 0;
     }
-    return is_so;
+    return is_selected;
 }
 
 bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,

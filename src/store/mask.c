@@ -210,13 +210,13 @@ bool dr_masks_have(const struct dr_masks *m, enum dr_mask_kind kind)
 
 bool dr_mask_is_token(const char *text, size_t bytes)
 {
-    bool is_so = bytes >= DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN &&
-                 memcmp(text, DR_MASK_PREFIX, DR_MASK_PREFIX_BYTES) == 0;
-    for (size_t i = 0; is_so && i < DR_MASK_DIGITS_MIN; i++) {
+    bool is_token = bytes >= DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN &&
+                    memcmp(text, DR_MASK_PREFIX, DR_MASK_PREFIX_BYTES) == 0;
+    for (size_t i = 0; is_token && i < DR_MASK_DIGITS_MIN; i++) {
         const char digit = text[DR_MASK_PREFIX_BYTES + i];
-        is_so = digit != '\0' && strchr(DR_MASK_ALPHABET, digit) != NULL;
+        is_token = digit != '\0' && strchr(DR_MASK_ALPHABET, digit) != NULL;
     }
-    return is_so;
+    return is_token;
 }
 
 void dr_mask_derive_key(const void *secret, size_t bytes, struct dr_mask_keys *keys)

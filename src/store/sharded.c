@@ -27,12 +27,12 @@ uint32_t dr_sharded_route(uint32_t shard_count, const char *key, size_t key_byte
 bool dr_sharded_has_single_copies(const char *table)
 {
     DR_AUTO(json) json_t *map = NULL;
-    bool is_so = dr_sharded_map(table, &map, NULL) == DR_OK;
+    bool are_single = dr_sharded_map(table, &map, NULL) == DR_OK;
     const json_t *shards = json_object_get(map, "shards");
-    for (size_t i = 0; is_so && i < json_array_size(shards); i++) {
-        is_so = dr_json_get_length(json_array_get(shards, i), "urls") == 1;
+    for (size_t i = 0; are_single && i < json_array_size(shards); i++) {
+        are_single = dr_json_get_length(json_array_get(shards, i), "urls") == 1;
     }
-    return is_so;
+    return are_single;
 }
 
 /* The length of `name` without a final _, `letter` and digits; else `bytes`. */

@@ -516,7 +516,7 @@ static enum dr_code fetch_batch(struct dr_tokenserver *t, struct dr_purge_node *
     struct dr_purge_batch batch = {0};
     DR_TRY(scan->page.next < scan->page.count ? DR_OK : list_page(t, node, scan, err));
     DR_TRY(next_batch(t, scan, &batch, err));
-    /* first, so that the read sees the last holder's work. */
+    /* First, so that the read sees the last holder's work. */
     DR_TRY(dr_purge_claim(t, &batch, err));
     return batch.count > 0 ? read_batch(t, node, &batch, err) : DR_OK;
 }

@@ -47,12 +47,14 @@ static enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t s
 {
     uint8_t extracted[DR_MAC_BYTES] = {0};
     DR_AUTO(str) struct dr_str block = {0};
+    enum dr_code rc = dr_token_mac(salt, salt_bytes, secret, strlen(secret), extracted, err);
+    if (rc != DR_OK) {
+        goto out;
+    }
     dr_str_add(&block, info);
     dr_str_addc(&block, '\x01');
-    enum dr_code rc = dr_token_mac(salt, salt_bytes, secret, strlen(secret), extracted, err);
-    if (rc == DR_OK) {
-        rc = dr_token_mac(extracted, sizeof extracted, block.data, block.len, out, err);
-    }
+    rc = dr_token_mac(extracted, sizeof extracted, block.data, block.len, out, err);
+out:
     OPENSSL_cleanse(extracted, sizeof extracted);
     return rc;
 }
@@ -266,24 +268,24 @@ static enum dr_code make_salt(char *digits, size_t room, struct dr_err *err)
 }
 
 static enum dr_code fill_token(const char *master_secret, const struct dr_token_user *u,
-                               const char **salt, const char **expires_text, int64_t lifetime_s,
+                               const char *salt, const char *expires_text, int64_t lifetime_s,
                                struct dr_token *out, struct dr_err *err)
 {
     DR_AUTO(free) char *payload = NULL;
     char own_salt[SALT_DIGITS + 1];
     char own_expires[32];
-    if (*salt == NULL) {
+    if (salt == NULL) {
         DR_TRY(make_salt(own_salt, sizeof own_salt, err));
-        *salt = own_salt;
+        salt = own_salt;
     }
-    if (*expires_text == NULL) {
+    if (expires_text == NULL) {
         long long expires = dr_wall_now() / 1000 + lifetime_s;
         (void)snprintf(own_expires, sizeof own_expires, "%lld", expires);
-        *expires_text = own_expires;
+        expires_text = own_expires;
     }
-    DR_TRY(dr_token_payload(u, *salt, *expires_text, &payload, err));
+    DR_TRY(dr_token_payload(u, salt, expires_text, &payload, err));
     DR_TRY(sign_payload(master_secret, payload, &out->token, err));
-    return derive_secret(master_secret, *salt, out->token, &out->derived_secret, err);
+    return derive_secret(master_secret, salt, out->token, &out->derived_secret, err);
 }
 
 enum dr_code dr_token_make(const char *master_secret, const struct dr_token_user *u,
@@ -291,7 +293,7 @@ enum dr_code dr_token_make(const char *master_secret, const struct dr_token_user
                            struct dr_token *out, struct dr_err *err)
 {
     *out = (struct dr_token){0};
-    enum dr_code rc = fill_token(master_secret, u, &salt, &expires_text, lifetime_s, out, err);
+    enum dr_code rc = fill_token(master_secret, u, salt, expires_text, lifetime_s, out, err);
     if (rc != DR_OK) {
         dr_token_fini(out);
         dr_wrap(err, "token of uid %lld", (long long)u->uid);

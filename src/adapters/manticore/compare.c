@@ -319,16 +319,19 @@ enum dr_code manticore_each_difference(struct manticore_store *s, struct mantico
     return find_differences(&work, err);
 }
 
+static enum dr_code compare_counts(struct compare *work, struct dr_err *err)
+{
+    DR_TRY(find_differences(work, err));
+    return settle_doubts(work, err);
+}
+
 enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_manticore_command *c,
                                   struct dr_arena *a, struct dr_err *err)
 {
     struct compare work = {
         .store = {s, NULL}, .table = c->table, .arena = a, .differs = add_doubt, .arg = &work};
     DR_TRY(manticore_open_other(s, c->node, &work.store[1], err));
-    enum dr_code rc = find_differences(&work, err);
-    if (rc == DR_OK) {
-        rc = settle_doubts(&work, err);
-    }
+    enum dr_code rc = compare_counts(&work, err);
     manticore_close(work.store[1]);
     return rc;
 }

@@ -139,7 +139,7 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     DR_TRY(m->types == NULL ? prepare(m, err) : DR_OK);
     dr_str_clear(&m->row);
     DR_TRY(manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err));
-    if (!(m->row.len > 0)) {
+    if (m->row.len == 0) {
         return dr_fail(err, DR_BUSY, "%s on %s is still being written to", m->command->table,
                        m->theirs->shown);
     }

@@ -66,8 +66,7 @@ static bool next_option(const char **text, struct dr_arena *a, const char **out)
     return true;
 }
 
-static enum dr_code read_options(const char *text, struct dr_arena *a, struct manticore_table *t,
-                                 struct dr_err *err)
+static void read_options(const char *text, struct dr_arena *a, struct manticore_table *t)
 {
     const char *option = NULL;
     t->rest = text;
@@ -82,7 +81,6 @@ static enum dr_code read_options(const char *text, struct dr_arena *a, struct ma
     qsort(t->part, t->part_count, sizeof *t->part, dr_compare_texts);
     const char *first = t->rest == text ? text : skip(text, BLANKS);
     t->options = dr_arena_printf(a, "%.*s", (int)(t->rest - first), first);
-    return DR_OK;
 }
 
 static const char *skip_words(const char *text, const char *words)
@@ -104,7 +102,8 @@ enum dr_code manticore_table_parse(const char *text, struct dr_arena *a,
     *out = (struct manticore_table){
         .name = dr_arena_printf(a, "%.*s", name_bytes, name),
         .columns = dr_arena_printf(a, "%.*s", (int)(close - open - 1), open + 1)};
-    return read_options(close + 1, a, out, err);
+    read_options(close + 1, a, out);
+    return DR_OK;
 }
 
 /* --- comparing ---------------------------------------------------------------------------------

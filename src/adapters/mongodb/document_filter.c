@@ -77,7 +77,7 @@ static enum dr_code add_value(struct term *t, const json_t *value, struct dr_err
             return fail_operator(name, err);
         }
     }
-    return !bson_concat(t->meanings, &meanings) ? dr_fail_nomem(err) : DR_OK;
+    return bson_concat(t->meanings, &meanings) ? DR_OK : dr_fail_nomem(err);
 }
 
 static enum dr_code add_term(struct dr_document_filter *f, const char *path, enum dr_filter_op op,

@@ -34,8 +34,7 @@ void mongodb_position_encode(const struct mongodb_position *p, struct dr_cursor 
 /* FNV-1a of the raw _id element: its type and its bytes. */
 uint64_t mongodb_id_hash(const bson_t *doc);
 /* Go to `key`, where the document of this id was given. */
-DR_MUST enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key,
-                                           uint64_t id_hash, struct dr_err *err);
+void mongodb_position_move(struct mongodb_position *p, const bson_t *key, uint64_t id_hash);
 /* Go to `key` with nothing given there yet. */
 void mongodb_position_jump(struct mongodb_position *p, const bson_t *key);
 bool mongodb_position_has(const struct mongodb_position *p, const bson_t *key, uint64_t id_hash);

@@ -241,9 +241,9 @@ static enum dr_code pick_surplus(struct mongodb_restorer *r, const char *files, 
     enum dr_code rc = read_ids(r->s, files, query, &present, err);
     for (bool is_open = bson_iter_init(&id, &present);
          rc == DR_OK && is_open && bson_iter_next(&id);) {
-        bool is_so = false;
-        rc = is_complete(r->s, files, &id, &is_so, err);
-        if (is_so) {
+        bool is_whole = false;
+        rc = is_complete(r->s, files, &id, &is_whole, err);
+        if (is_whole) {
             pick_parts(r, &id, true);
         }
     }

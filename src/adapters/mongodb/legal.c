@@ -96,11 +96,7 @@ static enum dr_code check_collation(struct mongodb_store *s, const struct entry 
         return DR_OK;
     }
     DR_TRY(count(s, c->database, c->name, query, NULL, &collated, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = count(s, c->database, c->name, query, "simple", &exact, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(count(s, c->database, c->name, query, "simple", &exact, err));
     return exact == collated
                ? DR_OK
                : dr_fail(
@@ -440,7 +436,7 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
     const char *database = dr_json_get_text(selection, "database");
     const char *name = dr_json_get_text(selection, "table");
     char ns[2 * MONGODB_NS_BYTES], files[MONGODB_NS_BYTES];
-    bson_t *query = NULL;
+    DR_AUTO(bson) bson_t *query = NULL;
     struct entry e;
     if (mongodb_gridfs_sibling(name, ".chunks", ".files", files)) {
         return dr_fail(err, DR_INPUT, "hold the files in %s, and their chunks stay with them",
@@ -448,10 +444,7 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
     }
     (void)snprintf(ns, sizeof ns, "%s.%s", database, name);
     DR_TRY(mongodb_coll_use(s, ns, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = look_up(s, database, name, &e, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(look_up(s, database, name, &e, err));
     if (e.is_view || !s->coll.is_there) {
         return e.is_view
                    ? dr_fail(err, DR_INPUT, "%s is a view; hold the collection that it reads", ns)
@@ -460,15 +453,10 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
     if (e.uuid[0] != '\0') {
         DR_TRY(dr_json_set(selection, "oid", json_string(e.uuid), err));
     }
-    rc = json_object_get(selection, "filter") != NULL ? fit_filter(s, selection, err) : DR_OK;
-    if (rc != DR_OK || (rc = query_of(selection, &query, err)) != DR_OK) {
-        return rc;
-    }
-    rc = check_collation(s, &e, query, DR_INPUT, err);
-    bson_destroy(query);
-    if (rc != DR_OK || (rc = find_kin(s, selection, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(json_object_get(selection, "filter") != NULL ? fit_filter(s, selection, err) : DR_OK);
+    DR_TRY(query_of(selection, &query, err));
+    DR_TRY(check_collation(s, &e, query, DR_INPUT, err));
+    DR_TRY(find_kin(s, selection, err));
     return count_collection(s, selection, name, &e, out, err);
 }
 

@@ -46,10 +46,10 @@ static bool is_identical(const bson_iter_t *a, const bson_iter_t *b)
     bson_t left = BSON_INITIALIZER, right = BSON_INITIALIZER;
     (void)bson_append_iter(&left, "", 0, a);
     (void)bson_append_iter(&right, "", 0, b);
-    const bool is_so = bson_equal(&left, &right);
+    const bool are_equal = bson_equal(&left, &right);
     bson_destroy(&left);
     bson_destroy(&right);
-    return is_so;
+    return are_equal;
 }
 
 static bool has_text(const bson_iter_t *it, const char *text)
@@ -146,13 +146,13 @@ static bool is_masked_field(const struct dr_masks *masks, const char *path, size
                             const char *field)
 {
     const size_t end = bytes + strlen(field);
-    bool is_so = false;
-    for (const struct dr_mask *m = masks->mask; !is_so && m < masks->mask + masks->count; m++) {
-        is_so = strncmp(m->name, path, bytes) == 0 &&
-                strncmp(m->name + bytes, field, end - bytes) == 0 &&
-                (m->name[end] == '\0' || m->name[end] == '.');
+    bool is_masked = false;
+    for (const struct dr_mask *m = masks->mask; !is_masked && m < masks->mask + masks->count; m++) {
+        is_masked = strncmp(m->name, path, bytes) == 0 &&
+                    strncmp(m->name + bytes, field, end - bytes) == 0 &&
+                    (m->name[end] == '\0' || m->name[end] == '.');
     }
-    return is_so;
+    return is_masked;
 }
 
 /* Whether a document has kept its fields without a mask. Both iterators are before the first. */

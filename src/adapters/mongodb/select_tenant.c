@@ -97,13 +97,11 @@ enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)
     if (sample.is_partial && dr_json_get_flag(c->job, "allow_scan")) {
         DR_TRY(mongodb_search_field(c->s, field, c->now_s, &sample, err));
     }
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = mongodb_warn_of_spellings(c, &sample, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(mongodb_warn_of_spellings(c, &sample, err));
     if (sample.total == 0 && !c->is_named) {
         return leave_out(c, field, &sample, err);
     }
+    enum dr_code rc = DR_OK;
     if (sample.total == 0 && !sample.is_empty && !sample.is_partial &&
         (rc = mongodb_scope_lacks(c, field, err)) != DR_OK) {
         return rc;

@@ -57,12 +57,12 @@ void mongodb_live_close(struct mongodb_store *s)
     s->live.after.len = 0;
 }
 
-static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
+static void end_leg(struct mongodb_walk *w)
 {
-    enum dr_code rc = DR_OK;
     if (w->sieve != NULL) {
         close_cursor(w);
-        return mongodb_sieve_end_window(w, err);
+        mongodb_sieve_end_window(w);
+        return;
     }
     DR_AUTO(bson) bson_t *missed = mongodb_walk_missed_key(w);
     w->is_end = missed == NULL && ((!w->has_legs && !w->is_window) || w->leg_upto == NULL);
@@ -74,7 +74,6 @@ static enum dr_code end_leg(struct mongodb_walk *w, struct dr_err *err)
         mongodb_position_jump(&w->at, missed != NULL ? missed : w->leg_upto);
     }
     close_cursor(w);
-    return rc;
 }
 
 /* The next document of the range, borrowed until the next call; NULL at the end, and at the end of
@@ -99,7 +98,7 @@ static enum dr_code next_doc(struct mongodb_walk *w, const bson_t **out, struct 
             return DR_OK;
         }
         DR_TRY(mongodb_reader_status(w->reader, w->s, err));
-        DR_TRY(end_leg(w, err));
+        end_leg(w);
     }
     return DR_OK;
 }
@@ -166,23 +165,22 @@ static void make_item_key(const struct mongodb_coll *c, const bson_t *doc, bson_
 }
 
 /* Moves the position past this document. */
-static enum dr_code advance(struct mongodb_walk *w, const bson_t *key, bool is_single,
-                            uint64_t id_hash, struct dr_err *err)
+static void advance(struct mongodb_walk *w, const bson_t *key, bool is_single, uint64_t id_hash)
 {
     w->must_find = false;
     if (w->sieve != NULL) {
         mongodb_sieve_advance(w, id_hash);
-        return DR_OK;
+        return;
     }
     if (w->has_positions && is_single && w->at.kind != MONGODB_AT_COUNT) {
-        return mongodb_position_move(&w->at, key, id_hash, err);
+        mongodb_position_move(&w->at, key, id_hash);
+        return;
     }
     uint64_t given = w->at.given + 1;
     mongodb_position_fini(&w->at);
     w->has_positions = false;
     w->at.kind = MONGODB_AT_COUNT;
     w->at.given = given;
-    return DR_OK;
 }
 
 /* Adds a document to the batch, unless it was returned before or the batch is full. With `batch`
@@ -205,12 +203,11 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
         return DR_OK;
     }
     DR_TRY(mongodb_newest_keeps(w->s, w->newest, doc, &is_kept, err));
-    enum dr_code rc = DR_OK;
     if (is_kept) {
         const bool must_find = w->must_find;
-        rc = advance(w, &index_key, is_single, id_hash, err);
+        advance(w, &index_key, is_single, id_hash);
         w->must_find = must_find;
-        return rc;
+        return DR_OK;
     }
     if (batch != NULL) {
         bson_destroy(&key);
@@ -224,7 +221,8 @@ static enum dr_code give_doc(struct mongodb_walk *w, const bson_t *doc, struct d
                             w->with_values ? bson_get_data(doc) : NULL, value_len, err));
     }
     *is_given_out = true;
-    return advance(w, &index_key, is_single, id_hash, err);
+    advance(w, &index_key, is_single, id_hash);
+    return DR_OK;
 }
 
 /* ---- between two batches ---- */

@@ -163,8 +163,7 @@ void mongodb_position_jump(struct mongodb_position *p, const bson_t *key)
     p->is_list_short = false;
 }
 
-enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key, uint64_t id_hash,
-                                   struct dr_err *err)
+void mongodb_position_move(struct mongodb_position *p, const bson_t *key, uint64_t id_hash)
 {
     p->given++;
     if (p->kind != MONGODB_AT_KEY || mongodb_key_compare(p->key, key) != 0) {
@@ -177,7 +176,6 @@ enum dr_code mongodb_position_move(struct mongodb_position *p, const bson_t *key
     if (!p->is_list_short) {
         p->id[p->id_count++] = id_hash;
     }
-    return DR_OK;
 }
 
 bool mongodb_position_has(const struct mongodb_position *p, const bson_t *key, uint64_t id_hash)

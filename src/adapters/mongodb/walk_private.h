@@ -50,7 +50,7 @@ void mongodb_sieve_destroy(struct mongodb_sieve *v);
 /* Opens w->reader on the next window, or on all matches; is_end when nothing is left. */
 DR_MUST enum dr_code mongodb_sieve_open(struct mongodb_walk *w, struct dr_err *err);
 void mongodb_sieve_advance(struct mongodb_walk *w, uint64_t id_hash);
-DR_MUST enum dr_code mongodb_sieve_end_window(struct mongodb_walk *w, struct dr_err *err);
+void mongodb_sieve_end_window(struct mongodb_walk *w);
 
 /* ---- walk_leg.c ---- */
 bool mongodb_walk_is_sieved(const struct mongodb_walk *w);

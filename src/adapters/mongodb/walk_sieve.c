@@ -353,10 +353,9 @@ void mongodb_sieve_advance(struct mongodb_walk *w, uint64_t id_hash)
     }
 }
 
-enum dr_code mongodb_sieve_end_window(struct mongodb_walk *w, struct dr_err *err)
+void mongodb_sieve_end_window(struct mongodb_walk *w)
 {
     const struct mongodb_sieve *v = w->sieve;
-    enum dr_code rc = DR_OK;
     w->is_end = v->is_drained;
     w->looked += v->count;
     if (v->last_key != NULL &&
@@ -365,5 +364,4 @@ enum dr_code mongodb_sieve_end_window(struct mongodb_walk *w, struct dr_err *err
         mongodb_position_jump(&w->at, v->last_key);
     }
     mongodb_sieve_advance(w, ~v->last_id);
-    return rc;
 }

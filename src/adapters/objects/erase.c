@@ -87,10 +87,7 @@ static enum dr_code look_init(struct look *l, const struct dr_range *range, stru
     l->today = dr_calloc(l->batch->count, sizeof(json_t *));
     l->state = dr_calloc(l->batch->count, sizeof *l->state);
     DR_TRY(objects_begin(l->store, range->spec, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = objects_names(l->batch, &l->name)) != DR_OK) {
-        return rc;
-    }
+    objects_names(l->batch, &l->name);
     return objects_each(l->batch->count, look_at, l, err);
 }
 
@@ -121,8 +118,8 @@ enum dr_code objects_probe(void *impl, const struct dr_range *range, const struc
 }
 
 /* Lists the old versions of the unchanged names, or else their latest ones in the batch's order. */
-static enum dr_code list_doomed(const struct look *l, bool is_latest, struct dr_s3_version **out,
-                                size_t *count_out)
+static void list_doomed(const struct look *l, bool is_latest, struct dr_s3_version **out,
+                        size_t *count_out)
 {
     size_t room = 0;
     for (size_t i = 0; i < l->batch->count; i++) {
@@ -141,21 +138,18 @@ static enum dr_code list_doomed(const struct look *l, bool is_latest, struct dr_
                 (struct dr_s3_version){l->name[i], id, can_change ? etag : NULL, false};
         }
     }
-    return DR_OK;
 }
 
 static enum dr_code delete_unchanged(struct look *l, struct dr_err *err)
 {
     struct dr_s3_version *older = NULL, *latest = NULL;
     size_t older_count = 0, latest_count = 0;
-    DR_TRY(list_doomed(l, false, &older, &older_count));
+    list_doomed(l, false, &older, &older_count);
+    list_doomed(l, true, &latest, &latest_count);
+    DR_TRY(dr_s3_delete(l->store->s3, older, older_count, err));
+    DR_TRY(dr_fault_pass("objects.older", err));
+    DR_TRY(dr_s3_delete(l->store->s3, latest, latest_count, err));
     enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = list_doomed(l, true, &latest, &latest_count)) != DR_OK ||
-        (rc = dr_s3_delete(l->store->s3, older, older_count, err)) != DR_OK ||
-        (rc = dr_fault_pass("objects.older", err)) != DR_OK ||
-        (rc = dr_s3_delete(l->store->s3, latest, latest_count, err)) != DR_OK) {
-        return rc;
-    }
     /* A repeated request is also refused when the first one has deleted the object. */
     for (size_t i = 0, k = 0; rc == DR_OK && i < l->batch->count && k < latest_count; i++) {
         if (l->state[i] == SAME && latest[k++].is_changed) {

@@ -39,7 +39,7 @@ typedef enum dr_code (*objects_task)(void *arg, size_t i, struct dr_err *err);
 /* Runs the tasks 0 to count - 1 on several threads, until one fails. */
 DR_MUST enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_err *err);
 /* The names of the batch's items as strings, in its arena. */
-DR_MUST enum dr_code objects_names(const struct dr_batch *batch, const char ***out);
+void objects_names(const struct dr_batch *batch, const char ***out);
 
 /* ---- selection.c ---- */
 

@@ -51,7 +51,7 @@ enum dr_code objects_each(size_t count, objects_task task, void *arg, struct dr_
     return t.rc;
 }
 
-enum dr_code objects_names(const struct dr_batch *batch, const char ***out)
+void objects_names(const struct dr_batch *batch, const char ***out)
 {
     const char **name = *out = dr_arena_alloc(batch->arena, batch->count * sizeof *name);
     for (size_t i = 0; i < batch->count; i++) {
@@ -59,7 +59,6 @@ enum dr_code objects_names(const struct dr_batch *batch, const char ***out)
         name[i] =
             dr_arena_printf(batch->arena, "%.*s", (int)item->key_len, (const char *)item->key);
     }
-    return DR_OK;
 }
 
 static void forget_spec(struct objects_store *s)

@@ -99,18 +99,17 @@ static enum dr_code send_content(const struct restore *r, const struct object *o
     if (r->parts == NULL || r->parts->get == NULL) {
         return DR_CORRUPT;
     }
-    enum dr_code rc = DR_OK;
-    for (uint64_t part = dr_json_get_count(version, "first_part"); rc == DR_OK && left > 0;
-         part++) {
+    for (uint64_t part = dr_json_get_count(version, "first_part"); left > 0; part++) {
         const void *data = NULL;
         size_t bytes = 0;
-        if ((rc = r->parts->get(r->parts->arg, part, &data, &bytes, err)) == DR_OK) {
-            rc = bytes == 0 || bytes > left ? DR_CORRUPT
-                                            : dr_s3_upload_write(upload, data, bytes, err);
-            left -= bytes;
+        DR_TRY(r->parts->get(r->parts->arg, part, &data, &bytes, err));
+        if (bytes == 0 || bytes > left) {
+            return DR_CORRUPT;
         }
+        DR_TRY(dr_s3_upload_write(upload, data, bytes, err));
+        left -= bytes;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code write_version(const struct restore *r, const struct object *o, size_t k,
@@ -236,16 +235,16 @@ enum dr_code objects_restore(void *impl, const struct dr_range *range, const str
     struct restore r = {.store = impl, .parts = range->parts, .is_dry = mode == DR_RESTORE_DRY_RUN};
     const char **name = NULL;
     DR_TRY(objects_begin(impl, NULL, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || mode == DR_RESTORE_COMPARE || (rc = objects_names(batch, &name)) != DR_OK) {
-        return rc;
+    if (mode == DR_RESTORE_COMPARE) {
+        return DR_OK;
     }
+    objects_names(batch, &name);
     r.object = dr_calloc(batch->count, sizeof *r.object);
     for (size_t i = 0; i < batch->count; i++) {
         r.object[i] = (struct object){.item = &batch->item[i], .name = name[i]};
         prepare(&r, &r.object[i]);
     }
-    rc = objects_each(batch->count, restore_small, &r, err);
+    enum dr_code rc = objects_each(batch->count, restore_small, &r, err);
     for (size_t i = 0; i < batch->count; i++) {
         if (rc == DR_OK && (rc = restore_object(&r, &r.object[i], err)) == DR_OK) {
             rc = report(&r.object[i], batch, i, tally, err);

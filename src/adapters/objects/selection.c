@@ -109,10 +109,7 @@ enum dr_code dr_objects_select(const json_t *spec, struct dr_arena *arena,
         out->spared = dr_arena_strdup(arena, spared);
     }
     DR_TRY(add_entries(spec, "keys", arena, out, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = add_entries(spec, "prefixes", arena, out, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(add_entries(spec, "prefixes", arena, out, err));
     if (out->count == 0) {
         out->entry[out->count++] = (struct dr_objects_entry){"", true};
     }

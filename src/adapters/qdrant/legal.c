@@ -39,9 +39,9 @@ enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool 
 {
     DR_AUTO(str) struct dr_str held = {0};
     for (size_t i = 0; s->holds != NULL && i < json_array_size(s->holds->list); i++) {
-        bool is_so = false;
-        DR_TRY(concerns(s, json_array_get(s->holds->list, i), collection, &is_so, err));
-        if (is_so) {
+        bool is_concerned = false;
+        DR_TRY(concerns(s, json_array_get(s->holds->list, i), collection, &is_concerned, err));
+        if (is_concerned) {
             add_held(json_array_get(s->holds->list, i), *filter, &held);
         }
     }
@@ -124,9 +124,9 @@ static enum dr_code find(void *impl, const char *database, const char *collectio
     for (size_t i = 0; rc == DR_OK && *name_out == NULL && i < json_array_size(s->holds->list);
          i++) {
         const json_t *hold = json_array_get(s->holds->list, i);
-        bool is_so = false;
-        rc = concerns(s, hold, collection, &is_so, err);
-        *name_out = is_so ? dr_json_get_text(hold, "name") : NULL;
+        bool is_concerned = false;
+        rc = concerns(s, hold, collection, &is_concerned, err);
+        *name_out = is_concerned ? dr_json_get_text(hold, "name") : NULL;
     }
     return rc;
 }

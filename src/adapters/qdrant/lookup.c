@@ -88,9 +88,9 @@ bool qdrant_repeats_ids(struct dr_qdrant *q, const char *name, const struct dr_q
     }
     dr_str_addf(&body, "{\"with_payload\":false,\"ids\":%s,\"shard_key\":%s}", ids,
                 qdrant_other_keys(c, key, &others).at);
-    const bool is_so = dr_qdrant_send_built(q, call, &body, &answer, NULL) != DR_OK ||
-                       dr_json_scan_next(&answer.result, NULL, &point);
+    const bool are_repeated = dr_qdrant_send_built(q, call, &body, &answer, NULL) != DR_OK ||
+                              dr_json_scan_next(&answer.result, NULL, &point);
     dr_qdrant_answer_fini(&answer);
     dr_str_fini(&others);
-    return is_so;
+    return are_repeated;
 }

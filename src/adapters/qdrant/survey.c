@@ -106,8 +106,8 @@ static bool add_id(void *arg, struct dr_json_span point)
 /* Each batch asks this too, but cannot see the points that earlier steps have deleted. */
 static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
 {
-    bool is_so = false;
-    for (uint64_t i = 1; !is_so && i < c->chunk_count; i++) {
+    bool are_repeated = false;
+    for (uint64_t i = 1; !are_repeated && i < c->chunk_count; i++) {
         const struct dr_value *key = &c->chunk[i].from.part[0];
         struct sample sample = {
             .left = s->today.batch_points < SAMPLE_POINTS ? s->today.batch_points : SAMPLE_POINTS};
@@ -115,12 +115,12 @@ static bool repeats_ids(const struct survey *s, const struct dr_collection *c)
                                          sample.left, .visit = add_id, .arg = &sample};
         if (dr_qdrant_walk(s->client, &w, NULL) == DR_OK && sample.ids.len > 0) {
             dr_str_addc(&sample.ids, ']');
-            is_so =
+            are_repeated =
                 qdrant_repeats_ids(s->client, s->name, &s->today, w.key, dr_str_text(&sample.ids));
         }
         dr_str_fini(&sample.ids);
     }
-    return is_so;
+    return are_repeated;
 }
 
 static enum dr_code fill(struct survey *s, const json_t *spec, struct dr_survey *survey,

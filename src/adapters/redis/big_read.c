@@ -297,6 +297,29 @@ static enum dr_code add_stream_state(struct reading *r, struct dr_err *err)
     return rc;
 }
 
+static enum dr_code read_pages(struct reading *r, const struct redis_big_type *type,
+                               struct dr_err *err)
+{
+    enum dr_code rc = DR_OK;
+    while (rc == DR_OK && !r->is_end) {
+        struct redis_call call = {0};
+        const uint64_t elements = r->elements;
+        const uint64_t bytes = r->bytes;
+        rc = read_page(r, &call, err);
+        if (redis_is_error(call.reply, "WRONGTYPE")) {
+            r->is_end = true;
+            rc = DR_OK;
+        }
+        redis_calls_free(&call, 1);
+        size_next_page(r, r->elements - elements, r->bytes - bytes);
+    }
+    DR_TRY(rc);
+    if (type->kind == REDIS_BIG_STREAM) {
+        DR_TRY(add_stream_state(r, err));
+    }
+    return flush_piece(r, err);
+}
+
 enum dr_code redis_big_read(struct redis_store *s, const char *node, const struct dr_item *key,
                             const struct redis_big_type *type, redis_piece_visitor visit, void *arg,
                             struct dr_err *err)
@@ -309,25 +332,7 @@ enum dr_code redis_big_read(struct redis_store *s, const char *node, const struc
                         .arg = arg,
                         .page_elements = PAGE_FIRST,
                         .cursor = "0"};
-    enum dr_code rc = DR_OK;
-    while (rc == DR_OK && !r.is_end) {
-        struct redis_call call = {0};
-        const uint64_t elements = r.elements;
-        const uint64_t bytes = r.bytes;
-        rc = read_page(&r, &call, err);
-        if (redis_is_error(call.reply, "WRONGTYPE")) {
-            r.is_end = true;
-            rc = DR_OK;
-        }
-        redis_calls_free(&call, 1);
-        size_next_page(&r, r.elements - elements, r.bytes - bytes);
-    }
-    if (rc == DR_OK && type->kind == REDIS_BIG_STREAM) {
-        rc = add_stream_state(&r, err);
-    }
-    if (rc == DR_OK) {
-        rc = flush_piece(&r, err);
-    }
+    enum dr_code rc = read_pages(&r, type, err);
     dr_str_fini(&r.piece);
     return rc;
 }

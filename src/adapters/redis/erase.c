@@ -182,13 +182,25 @@ static enum dr_code append_transaction(struct redis_erase_run *run, const struct
     return append_words(n, err, 1, exec_word, sent);
 }
 
+static enum dr_code receive_and_judge(struct redis_erase_run *run, struct redis_node *n,
+                                      const struct redis_erase_group *g, size_t sent,
+                                      enum outcome *out, struct dr_err *err)
+{
+    DR_AUTO(reply) redisReply *refusal = NULL;
+    DR_AUTO(reply) redisReply *exec = NULL;
+    DR_TRY(redis_receive_transaction(n, sent, &refusal, &exec, err));
+    DR_TRY(judge_exec(run, n, g, refusal, exec, out, err));
+    if (*out == OUT_DONE) {
+        empty_trash(run, n, g);
+    }
+    return DR_OK;
+}
+
 static enum dr_code run_transaction(struct redis_erase_run *run, const struct redis_target *to,
                                     const struct redis_erase_group *g, enum outcome *out,
                                     struct dr_err *err)
 {
     struct redis_node *n = to->node;
-    DR_AUTO(reply) redisReply *refusal = NULL;
-    DR_AUTO(reply) redisReply *exec = NULL;
     size_t sent = 0;
     *out = OUT_DONE;
     enum dr_code rc = append_transaction(run, to, g, n, &sent, err);
@@ -203,13 +215,7 @@ static enum dr_code run_transaction(struct redis_erase_run *run, const struct re
                        n->name);
     }
     n->watch_mark = 0; /* EXEC forgets all that is watched, whatever it answers */
-    rc = redis_receive_transaction(n, sent, &refusal, &exec, err);
-    if (rc == DR_OK) {
-        rc = judge_exec(run, n, g, refusal, exec, out, err);
-    }
-    if (rc == DR_OK && *out == OUT_DONE) {
-        empty_trash(run, n, g);
-    }
+    rc = receive_and_judge(run, n, g, sent, out, err);
     if (rc == DR_FULL) {
         *out = OUT_DONE;
         return erase_when_full(run, n, *g, err);
@@ -219,19 +225,18 @@ static enum dr_code run_transaction(struct redis_erase_run *run, const struct re
 
 /* ---- one key, followed wherever its slot is ---- */
 
-static enum dr_code append_look(struct redis_erase_run *run, const struct redis_target *to,
-                                const struct dr_item *item, size_t *sent, struct dr_err *err)
+static enum dr_code append_reads(struct redis_erase_run *run, const struct redis_target *to,
+                                 const struct dr_item *item, size_t *sent, struct dr_err *err)
 {
     static const char *asking[] = {"ASKING"};
     const char *names[3] = {"WATCH", redis_item_is_plain(item) ? "GET" : "DUMP",
                             run->s->lacks_pexpiretime ? "PTTL" : "PEXPIRETIME"};
     size_t count = 3;
-    enum dr_code rc = DR_OK;
     if (item->value == NULL) {
         names[1] = "GETRANGE";
         count = 2;
     }
-    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct redis_call call;
         redis_call_make(run->s, &call, names[i], item, 1);
         if (i == 1 && item->value == NULL) {
@@ -239,12 +244,17 @@ static enum dr_code append_look(struct redis_erase_run *run, const struct redis_
             redis_call_add(run->s, &call, "1", 1);
         }
         if (to->is_asking) {
-            rc = append_words(to->node, err, 1, asking, sent);
+            DR_TRY(append_words(to->node, err, 1, asking, sent));
         }
-        if (rc == DR_OK) {
-            rc = append_call(to->node, &call, sent, err);
-        }
+        DR_TRY(append_call(to->node, &call, sent, err));
     }
+    return DR_OK;
+}
+
+static enum dr_code append_look(struct redis_erase_run *run, const struct redis_target *to,
+                                const struct dr_item *item, size_t *sent, struct dr_err *err)
+{
+    enum dr_code rc = append_reads(run, to, item, sent, err);
     if (rc != DR_OK) {
         redis_node_drop(to->node);
     }
@@ -505,7 +515,8 @@ static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err
 /* A job on any keys has strings and dumps in one batch, and watches nothing while it reads. */
 static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
 {
-    for (size_t i = 0, some = 0; i < run->all.count; i += some) {
+    enum dr_code rc = DR_OK;
+    for (size_t i = 0, some = 0; rc == DR_OK && i < run->all.count; i += some) {
         const bool is_plain = redis_item_is_plain(&run->all.item[i]);
         for (some = 1; i + some < run->all.count &&
                        redis_item_is_plain(&run->all.item[i + some]) == is_plain;) {
@@ -513,15 +524,16 @@ static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
         }
         struct redis_erase_group left = part_of(&run->all, i, some);
         if (run->checks_conditions || !run->s->lacks_eval) {
-            DR_TRY(redis_erase_by_script(run, &left, err));
+            rc = redis_erase_by_script(run, &left, err);
         }
         run->tally->changed += run->checks_conditions ? left.count : 0; /* their slot is moving */
-        for (size_t k = 0, n = 0; !run->checks_conditions && k < left.count; k += n) {
+        for (size_t k = 0, n = 0; rc == DR_OK && !run->checks_conditions && k < left.count;
+             k += n) {
             n = redis_run_length(run->s, left.item, k, left.count, REDIS_KEYS_PER_COMMAND);
             DR_TRY(erase_compared(run, part_of(&left, k, n), err));
         }
     }
-    return DR_OK;
+    return rc;
 }
 
 /* ---- the whole ---- */

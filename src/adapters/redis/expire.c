@@ -59,6 +59,14 @@ static enum dr_code check_replies(const struct redis_call *call, size_t count, s
     return DR_OK;
 }
 
+/* Sends the calls, and checks that each reply is a number. */
+static enum dr_code run_scripts(struct redis_store *s, const char *node, struct redis_call *call,
+                                size_t count, const char *point, struct dr_err *err)
+{
+    DR_TRY(redis_exchange(s, node, call, count, point, err));
+    return check_replies(call, count, err);
+}
+
 enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
 {
     struct redis_store *s = run->s;
@@ -78,10 +86,7 @@ enum dr_code redis_erase_expire(struct redis_erase_run *run, struct dr_err *err)
             s, &call[made], &all->item[made],
             REDIS_WORDS("EVAL", set_script, "1", REDIS_THE_KEY, at, last, was, conditions));
     }
-    enum dr_code rc = redis_exchange(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
-    if (rc == DR_OK) {
-        rc = check_replies(call, made, err);
-    }
+    enum dr_code rc = run_scripts(s, run->range->node, call, made, REDIS_ERASE_POINT_SENT, err);
     for (size_t i = 0; rc == DR_OK && i < made; i++) {
         run->tally->erased += call[i].reply->integer == 1;
         run->tally->changed += call[i].reply->integer == 0;
@@ -157,10 +162,7 @@ static enum dr_code undo_some(struct undo *u, uint64_t first, size_t count, stru
             s, &call[made], item,
             REDIS_WORDS("EVAL", undo_script, "1", REDIS_THE_KEY, set, was, is_writing ? "1" : "0"));
     }
-    enum dr_code rc = redis_exchange(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);
-    if (rc == DR_OK) {
-        rc = check_replies(call, count, err);
-    }
+    enum dr_code rc = run_scripts(s, u->range->node, call, count, REDIS_POINT_RESTORE_SENT, err);
     for (size_t i = 0; rc == DR_OK && i < count; i++) {
         rc = count_undoing(u, first + i, (enum undoing)call[i].reply->integer, err);
     }

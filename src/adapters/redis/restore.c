@@ -348,6 +348,15 @@ static enum dr_code undo_expiries(struct redis_restoring *run, const struct dr_r
     return redis_undo_expiries(run->s, range, run->batch, run->tally, run->is_wanted, err);
 }
 
+static enum dr_code restore_wanted(struct redis_restoring *run, const struct dr_range *range,
+                                   const struct redis_spec *p, struct dr_err *err)
+{
+    if (p != NULL && p->expiry_from_ms > 0) {
+        DR_TRY(undo_expiries(run, range, err));
+    }
+    return restore_batch(run, err);
+}
+
 enum dr_code redis_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                            struct dr_tally *tally, struct dr_err *err)
 {
@@ -360,7 +369,6 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
     }
     DR_TRY(range->spec == NULL ? DR_OK : redis_spec_use(s, range->spec, &p, err));
     DR_AUTO(free) struct redis_restoring *run = dr_malloc(sizeof *run);
-    enum dr_code rc = DR_OK;
     run->s = s;
     run->node = range->node;
     run->parts = range->parts;
@@ -369,12 +377,7 @@ enum dr_code redis_restore(void *impl, const struct dr_range *range, const struc
     run->overwrite = p != NULL && p->overwrite && !dr_legal_has_holds(s->holds);
     run->is_dry_run = mode == DR_RESTORE_DRY_RUN;
     run->is_wanted = NULL;
-    if (p != NULL && p->expiry_from_ms > 0) {
-        rc = undo_expiries(run, range, err);
-    }
-    if (rc == DR_OK) {
-        rc = restore_batch(run, err);
-    }
+    enum dr_code rc = restore_wanted(run, range, p, err);
     dr_free(run->is_wanted);
     return rc;
 }

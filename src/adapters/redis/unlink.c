@@ -182,7 +182,7 @@ static enum dr_code unlink_by_type(struct redis_erase_run *run, struct dr_err *e
     return kept > 0 ? unlink_some(run, all->item, kept, REDIS_KEYS_PER_COMMAND, err) : rc;
 }
 
-static enum dr_code unlink_checked(struct redis_erase_run *run, struct redis_store *s,
+static enum dr_code unlink_checked(struct redis_store *s, struct redis_erase_run *run,
                                    const struct dr_item *first, struct dr_err *err)
 {
     struct stream st = {.run = run, .pace = redis_pace_of(s, "MGET and UNLINK")};
@@ -203,7 +203,7 @@ enum dr_code redis_erase_unlink(struct redis_erase_run *run, struct dr_err *err)
         const size_t most = run->has_log ? 1 : redis_pace_of(s, redis_erase_command(s))->keys;
         return unlink_some(run, first, run->all.count, most, err);
     }
-    enum dr_code rc = unlink_checked(run, s, first, err);
+    enum dr_code rc = unlink_checked(s, run, first, err);
     run->tally->absent = run->all.count - run->tally->erased;
     return rc;
 }

@@ -191,7 +191,7 @@ static enum dr_code check_no_open_slot(struct redis_store *s, struct dr_err *err
         DR_TRY(redis_node_use(s, n, err));
         DR_TRY(redis_ask(n, &reply, err, 2, words));
         if (reply->type != REDIS_REPLY_STRING) {
-            DR_TRY(redis_fail_reply(n, reply, "CLUSTER NODES", err));
+            return redis_fail_reply(n, reply, "CLUSTER NODES", err);
         }
         const char *own = strstr(reply->str, "myself");
         size_t length = own == NULL ? 0 : strcspn(own, "\n");

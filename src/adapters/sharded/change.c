@@ -199,7 +199,8 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
     uint32_t *shard_of = dr_arena_alloc(s->arena, batch->count * sizeof *shard_of);
     struct dr_item *item = dr_arena_alloc(s->arena, batch->count * sizeof *item);
     DR_TRY(find_shards(s, range->collection, batch, shard_of, err));
-    for (uint32_t shard = 0; shard < sharded_count(s); shard++) {
+    enum dr_code rc = DR_OK;
+    for (uint32_t shard = 0; rc == DR_OK && shard < sharded_count(s); shard++) {
         struct dr_batch part = {.arena = batch->arena, .item = item, .schema = batch->schema};
         struct dr_tally one = {0};
         for (uint64_t i = 0; i < batch->count; i++) {
@@ -207,8 +208,8 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
                 item[part.count++] = batch->item[i];
             }
         }
-        DR_TRY(part.count == 0 ? DR_OK : run(s, shard, range, &part, &one, err));
-        for (uint64_t i = 0, k = 0; i < batch->count; i++) {
+        rc = part.count == 0 ? DR_OK : run(s, shard, range, &part, &one, err);
+        for (uint64_t i = 0, k = 0; rc == DR_OK && i < batch->count; i++) {
             if (shard_of[i] == shard) {
                 batch->item[i] = item[k++];
             }
@@ -222,7 +223,7 @@ static enum dr_code each_part(struct sharded_store *s, const struct dr_range *ra
         tally->witnesses += one.witnesses;
     }
     /* A copy that was added meanwhile lacks what was written here. All of it can be repeated. */
-    return sharded_check_map(s, err);
+    return rc == DR_OK ? sharded_check_map(s, err) : rc;
 }
 
 /* Rows that a copy has are left as they are. */

@@ -118,7 +118,7 @@ void sharded_disconnect(struct sharded_store *s)
     }
 }
 
-static enum dr_code connect_node(const char *url, struct sharded_node *n, struct dr_err *err)
+static enum dr_code connect_node(struct sharded_node *n, const char *url, struct dr_err *err)
 {
     DR_AUTO(secret) char *primary = NULL;
     DR_TRY(dr_shard_open(url, &n->store, &primary, err));
@@ -136,7 +136,7 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
     }
     struct sharded_node *n = dr_calloc(1, sizeof *n);
     n->url = dr_strdup(url);
-    enum dr_code rc = connect_node(url, n, err);
+    enum dr_code rc = connect_node(n, url, err);
     if (rc != DR_OK) {
         close_node(n);
         return rc;

@@ -148,7 +148,7 @@ static enum dr_code read_definition(const struct dr_store_command *first, struct
 }
 
 static enum dr_code put_definition(const struct dr_rows *rows, const struct dr_rows_query *query,
-                                   const char *undo, json_t **files, struct collection *c,
+                                   const char *undo, struct collection *c, json_t **files,
                                    struct dr_err *err)
 {
     struct dr_store_command *first = NULL;
@@ -165,7 +165,7 @@ static enum dr_code put_dropped(const struct dr_rows *rows, const struct dr_rows
                                 const char *undo, json_t **files, struct dr_err *err)
 {
     struct collection c = {0};
-    enum dr_code rc = put_definition(rows, query, undo, files, &c, err);
+    enum dr_code rc = put_definition(rows, query, undo, &c, files, err);
     json_decref(c.options);
     json_decref(c.indexes);
     return rc;

@@ -66,7 +66,7 @@ static enum dr_code check_bucket(const char *url, struct dr_err *err)
     DR_AUTO(remote_objects) struct remote_objects list = {0};
     (void)snprintf(key, sizeof key, "check-%016" PRIx64, dr_random());
     DR_TRY(remote_client(remote_bucket_of(url), &s3, err));
-    /* first, because some servers create a mistyped bucket when it is written. */
+    /* First, because some servers create a mistyped bucket when it is written. */
     DR_TRY(remote_list(s3, key, true, &list, err));
     DR_TRY(dr_s3_put(s3, key, key, strlen(key), remote_limit_ms(0), err));
     const enum dr_code read = read_back(s3, key, err);

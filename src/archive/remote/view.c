@@ -193,12 +193,11 @@ enum dr_code remote_view_get(struct dr_view *v, uint64_t offset, void *data, siz
     return DR_OK;
 }
 
-static enum dr_code copy_segment(const struct remote_segment *from, struct remote_segment *to)
+static void copy_segment(const struct remote_segment *from, struct remote_segment *to)
 {
     *to = *from;
     to->map.at = dr_calloc(from->map.count + 1, sizeof *to->map.at);
     memcpy(to->map.at, from->map.at, from->map.count * sizeof *to->map.at);
-    return DR_OK;
 }
 
 enum dr_code remote_view(const struct dr_repository *r, const char *name,
@@ -208,8 +207,12 @@ enum dr_code remote_view(const struct dr_repository *r, const char *name,
     struct dr_view *v = dr_calloc(1, sizeof *v);
     *out = NULL;
     *bytes_out = 0;
-    enum dr_code rc = a != NULL ? copy_segment(remote_found(a), &v->segment)
-                                : remote_segment_find(r, name, &v->segment, err);
+    enum dr_code rc = DR_OK;
+    if (a != NULL) {
+        copy_segment(remote_found(a), &v->segment);
+    } else {
+        rc = remote_segment_find(r, name, &v->segment, err);
+    }
     if (rc != DR_OK) {
         remote_view_close(v);
         return rc;

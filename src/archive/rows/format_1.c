@@ -72,10 +72,9 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
 {
     const json_t *sections = json_object_get(progress, "sections");
     rows_contents_reset(c, json_array_size(sections) + 1);
-    enum dr_code rc = DR_OK;
     c->schema = progress;
     c->is_family = true;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(sections); i++) {
+    for (size_t i = 0; i < json_array_size(sections); i++) {
         const json_t *s = json_array_get(sections, i);
         if (rows_number(s, "rows") == 0 || !dr_json_get_flag(s, "stored")) {
             continue;
@@ -86,7 +85,7 @@ static enum dr_code add_family(struct rows_contents *c, json_t *progress, const 
             DR_TRY(add_section(c, s, engine, err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- plain rows ---- */

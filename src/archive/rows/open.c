@@ -265,7 +265,7 @@ static enum dr_code finish_tables(struct dr_rows *r, struct dr_err *err)
     if (root[0] == '\0') {
         root = dr_json_get_string(json_object_get(r->manifest.facts, "job"), "table");
     }
-    DR_TRY(rows_tables_finish(&r->tables, root, err));
+    rows_tables_finish(&r->tables, root);
     return dr_rows_select(r, &(struct dr_rows_query){0}, err);
 }
 

@@ -177,8 +177,7 @@ struct rows_form *rows_tables_form(struct rows_tables *t, uint64_t hash, const c
 void rows_tables_learn(struct rows_tables *t, const struct rows_contents *c,
                        const char *collection);
 /* Names and orders the tables. `root` is the job's table in a purge with children, or "". */
-DR_MUST enum dr_code rows_tables_finish(struct rows_tables *t, const char *root,
-                                        struct dr_err *err);
+void rows_tables_finish(struct rows_tables *t, const char *root);
 /* Adds to a list of names for a message, up to a limit. */
 void rows_list_name(struct dr_str *list, const char *name);
 /* Keeps the message on one line, whatever names it quotes. Returns `code`. */

@@ -224,7 +224,7 @@ const struct dr_archived_table *dr_rows_find_attached(const struct dr_rows *r,
     return found == NULL ? NULL : &found->shown;
 }
 
-enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct dr_err *err)
+void rows_tables_finish(struct rows_tables *t, const char *root)
 {
     bool is_family = false;
     for (size_t i = 0; i < t->count; i++) {
@@ -247,7 +247,6 @@ enum dr_code rows_tables_finish(struct rows_tables *t, const char *root, struct 
         t->at[0]->shown.is_root |= root[0] == '\0';
     }
     name_tables(t);
-    return DR_OK;
 }
 
 /* ---- finding ---- */

@@ -349,25 +349,28 @@ static enum dr_code parse_text(const char *text, size_t bytes, json_t **out, str
     return dr_entry_parse(text, bytes, out, err);
 }
 
+static enum dr_code read_snapshot(struct dr_catalog *c, const char *text, size_t bytes,
+                                  struct dr_err *err)
+{
+    DR_AUTO(json) json_t *object = NULL;
+    DR_TRY(parse_text(text, bytes, &object, err));
+    return read_state(c, object, err);
+}
+
 enum dr_code dr_catalog_decode(const struct dr_section *section, const char *text, size_t bytes,
                                struct dr_catalog **out, struct dr_err *err)
 {
     *out = NULL;
-    DR_AUTO(json) json_t *object = NULL;
-    struct dr_catalog *c = NULL;
+    DR_AUTO(catalog) struct dr_catalog *c = dr_calloc(1, sizeof *c);
+    c->refs = 1;
+    c->section = section;
     struct dr_err why = {0};
-    enum dr_code rc = parse_text(text, bytes, &object, &why);
-    if (rc == DR_OK) {
-        c = dr_calloc(1, sizeof *c);
-        c->refs = 1;
-        c->section = section;
-        rc = read_state(c, object, &why);
-    }
+    enum dr_code rc = read_snapshot(c, text, bytes, &why);
     if (rc != DR_OK) {
-        dr_catalog_unref(c);
         bool is_machine = rc == DR_NOMEM || rc == DR_UNSUPPORTED;
         return dr_fail(err, is_machine ? rc : DR_CORRUPT, "catalog snapshot: %s", why.msg);
     }
     *out = c;
+    c = NULL;
     return DR_OK;
 }

@@ -6,6 +6,7 @@
 
 #include "base/backoff.h"
 #include "base/version.h"
+#include "base/words.h"
 #include "collections/peer/peer.h"
 
 enum { ANNOUNCE_MS = 3000, JOIN_MS = 15000, ASK_AGAIN_MS = 100 };
@@ -81,10 +82,8 @@ static enum dr_code judge_join(struct dr_cluster *c, struct peer_call *call, str
     enum dr_code code = DR_UNKNOWN;
     const char *message = dr_json_get_text(call->reply.result, "message");
     (void)dr_code_parse(dr_json_get_text(call->reply.result, "code"), &code);
-    if (code != DR_OK) {
-        DR_TRY(dr_fail(err, code, "%s refused: %s", c->join_uri, message == NULL ? "" : message));
-    }
-    return DR_OK;
+    return code == DR_OK ? DR_OK
+                         : dr_fail(err, code, "%s refused: %s", c->join_uri, dr_or_empty(message));
 }
 
 enum dr_code dr_member_join(struct dr_cluster *c, struct dr_err *err)

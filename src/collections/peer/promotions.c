@@ -206,24 +206,18 @@ static enum dr_code read_all(struct dr_cluster *c, const char *text, size_t byte
     dr_jr_init(&r, j, RECORD_NAME, err);
     (void)dr_jr_u64(&r, "v", true, 1, RECORD_FORMAT, &format);
     (void)dr_jr_array(&r, "promotions", true, PROMOTIONS_KEPT, &list);
-    enum dr_code rc = dr_jr_finish(&r);
+    DR_TRY(dr_jr_finish(&r));
     json_array_foreach((json_t *)list, i, one)
     {
-        if (rc == DR_OK) {
-            rc = read_one(one, &c->promotion[i], err);
-        }
-        if (rc == DR_OK && c->promotion[i].number > c->promotion_count) {
+        DR_TRY(read_one(one, &c->promotion[i], err));
+        if (c->promotion[i].number > c->promotion_count) {
             c->promotion_count = c->promotion[i].number;
         }
     }
-    if (rc != DR_OK) {
-        memset(c->promotion, 0, sizeof c->promotion);
-        c->promotion_count = 0;
-    }
-    return rc;
+    return DR_OK;
 }
 
-static enum dr_code load_record(struct dr_cluster *c, char *path, struct dr_err *err)
+static enum dr_code load_record(struct dr_cluster *c, const char *path, struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
     size_t bytes = 0;
@@ -234,12 +228,11 @@ static enum dr_code load_record(struct dr_cluster *c, char *path, struct dr_err 
 void dr_promotions_load(struct dr_cluster *c)
 {
     struct dr_err err = {0};
-    enum dr_code rc = DR_OK;
     DR_AUTO(free) char *path = make_path(c);
-    if (access(path, F_OK) == 0 || errno != ENOENT) {
-        rc = load_record(c, path, &err);
-    }
-    if (rc != DR_OK) {
+    const bool is_missing = access(path, F_OK) != 0 && errno == ENOENT;
+    if (!is_missing && load_record(c, path, &err) != DR_OK) {
+        memset(c->promotion, 0, sizeof c->promotion);
+        c->promotion_count = 0;
         dr_log_err(c->log, DR_LOG_WARN,
                    "the record of promotions cannot be read, a new one is begun", &err);
     }

@@ -36,10 +36,17 @@ static bool has_active_missed(const struct shard_write *w, uint64_t peer_id)
     return false;
 }
 
+static enum dr_code propose_all_dead(struct write_round *round, uint64_t peer_id, json_t *ids,
+                                     struct dr_err *err)
+{
+    char *entry = NULL;
+    DR_TRY(dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err));
+    return propose_dead(round, entry, err);
+}
+
 /* The entry skips replicas that it cannot change; the next round finds those. */
 static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, struct dr_err *err)
 {
-    char *entry = NULL;
     const char *why = "";
     DR_AUTO(json) json_t *ids = json_array();
     for (uint32_t i = 0; i < round->count; i++) {
@@ -51,11 +58,7 @@ static enum dr_code record_peer(struct write_round *round, uint64_t peer_id, str
     if (json_array_size(ids) < 2) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_entry_replicas_dead(round->r->cat, round->r->info->name, peer_id, ids, &entry, err);
-    if (rc == DR_OK) {
-        rc = propose_dead(round, entry, err);
-    }
+    enum dr_code rc = propose_all_dead(round, peer_id, ids, err);
     for (uint32_t i = 0; i < round->count; i++) {
         round->write[i].is_stale |= has_active_missed(&round->write[i], peer_id);
     }

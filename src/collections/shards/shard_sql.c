@@ -180,19 +180,22 @@ static void close_rows(struct shard_rows *r)
     r->is_open = false; /* connections are the pool's */
 }
 
+static enum dr_code drop_shard(struct dr_sqldb *db, const char *name, struct dr_err *err)
+{
+    const struct dr_value param = text_of(name);
+    DR_TRY(run(db, "DELETE FROM drover_points_shards WHERE name = ?", &param, 1, err));
+    return run_on(db, name, "DROP TABLE IF EXISTS ", "", NULL, 0, err);
+}
+
 /* The row is deleted first: a table without one is unused. */
 static enum dr_code remove_rows(struct shard_rows *r, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
     struct dr_sqldb *db = NULL;
     dr_shard_table_name(r->uuid, r->shard_id, name);
-    const struct dr_value param = text_of(name);
     r->is_open = false;
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
-    enum dr_code rc = run(db, "DELETE FROM drover_points_shards WHERE name = ?", &param, 1, err);
-    if (rc == DR_OK) {
-        rc = run_on(db, name, "DROP TABLE IF EXISTS ", "", NULL, 0, err);
-    }
+    enum dr_code rc = drop_shard(db, name, err);
     dr_sql_pool_take_back(r->set->pool, db);
     return rc;
 }
@@ -521,19 +524,22 @@ static enum dr_code get_ring(struct shard_rows *r, int64_t *out, struct dr_err *
     return rc;
 }
 
+static enum dr_code store_ring(struct dr_sqldb *db, const char *name, int64_t ring, int64_t before,
+                               struct dr_err *err)
+{
+    const struct dr_value old = int_of(before);
+    const struct dr_value param[] = {int_of(ring), text_of(name)};
+    DR_TRY(run_on(db, name, "DELETE FROM ", " WHERE doc IS NULL AND version < ?", &old, 1, err));
+    return run(db, "UPDATE drover_points_shards SET ring = ? WHERE name = ?", param, 2, err);
+}
+
 static enum dr_code set_ring(struct shard_rows *r, int64_t ring, int64_t before, struct dr_err *err)
 {
     char name[SHARD_TABLE_BYTES];
     struct dr_sqldb *db = NULL;
     dr_shard_table_name(r->uuid, r->shard_id, name);
-    const struct dr_value old = int_of(before);
-    const struct dr_value param[] = {int_of(ring), text_of(name)};
     DR_TRY(dr_sql_pool_lend(r->set->pool, &db, err));
-    enum dr_code rc =
-        run_on(db, name, "DELETE FROM ", " WHERE doc IS NULL AND version < ?", &old, 1, err);
-    if (rc == DR_OK) {
-        rc = run(db, "UPDATE drover_points_shards SET ring = ? WHERE name = ?", param, 2, err);
-    }
+    enum dr_code rc = store_ring(db, name, ring, before, err);
     dr_sql_pool_take_back(r->set->pool, db);
     return rc;
 }

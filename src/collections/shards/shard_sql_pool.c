@@ -391,7 +391,7 @@ static enum dr_code look_once(struct sql_pool *p, struct dr_log *log, struct dr_
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
-static enum dr_code set_up(const struct shard_place *place, struct sql_pool *p, struct dr_err *err)
+static enum dr_code set_up(struct sql_pool *p, const struct shard_place *place, struct dr_err *err)
 {
     DR_TRY(fill_pool(p, place, err));
     return look_once(p, place->log, err);
@@ -404,7 +404,7 @@ enum dr_code dr_sql_pool_create(const struct shard_place *place, struct sql_pool
     (void)pthread_mutex_init(&p->lock, NULL);
     (void)pthread_mutex_init(&p->claim_lock, NULL);
     dr_mono_cond_init(&p->is_free);
-    enum dr_code rc = set_up(place, p, err);
+    enum dr_code rc = set_up(p, place, err);
     if (rc != DR_OK) {
         dr_sql_pool_destroy(p);
         return rc;

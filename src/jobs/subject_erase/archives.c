@@ -64,14 +64,14 @@ static bool is_shareable(const json_t *places, const char *name)
 {
     const char *column;
     json_t *own;
-    bool is_so = false;
+    bool is_own_name = false;
     for (size_t i = 0; i < json_array_size(places); i++) {
         json_object_foreach(json_object_get(json_array_get(places, i), "shares"), column, own)
         {
-            is_so |= strcmp(json_string_value(own), name) == 0;
+            is_own_name |= strcmp(json_string_value(own), name) == 0;
         }
     }
-    return is_so;
+    return is_own_name;
 }
 
 /* The search only checks the recalled values that a lookup takes. Foreign keys need that too. */

@@ -90,16 +90,16 @@ const char *subject_account_field(const struct subject_search *s, const struct s
 static bool seems_people(const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    bool is_so =
+    bool holds_people =
         dr_guess_holds_people(p->table) && (site->index == 0 || json_object_size(site->wanted) > 0);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         if (p->lookup[i].source != NULL) {
             return false;
         }
-        is_so = is_so || (subject_identity_term(&p->lookup[i]) != NULL &&
-                          subject_compares_key(site, &p->lookup[i]));
+        holds_people = holds_people || (subject_identity_term(&p->lookup[i]) != NULL &&
+                                        subject_compares_key(site, &p->lookup[i]));
     }
-    return is_so;
+    return holds_people;
 }
 
 void subject_people_choose_sites(struct subject_search *s)

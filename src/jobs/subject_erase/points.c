@@ -109,11 +109,11 @@ static bool are_unused(const struct dr_subject_place *p, const char *lacked, jso
     struct dr_err err = {0};
     json_t *filter = lacked == NULL ? nil_point("must_not")
                                     : json_pack("{s:{s:{s:s}}}", "must", "is_empty", "key", lacked);
-    const bool is_so = plan_purge(p, filter, &job) == DR_OK &&
-                       dr_plan_estimated(job.plan) <= READ_POINTS_MAX &&
-                       dr_sample_each(&job, true, find_use, spellings, &err) == DR_OK;
+    const bool is_unused = plan_purge(p, filter, &job) == DR_OK &&
+                           dr_plan_estimated(job.plan) <= READ_POINTS_MAX &&
+                           dr_sample_each(&job, true, find_use, spellings, &err) == DR_OK;
     dr_prepared_fini(&job);
-    return is_so;
+    return is_unused;
 }
 
 /* A point with a value at this spelling has none at another, unless it continues inside a list. */

@@ -274,16 +274,17 @@ static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
 /* Such as followers or likes. Nothing of the other person is lost with such a row. */
 bool subject_only_joins(const struct dr_sql_table *t)
 {
-    bool is_so = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
-    for (uint32_t i = 0; is_so && i < t->column_count; i++) {
+    bool only_joins = t != NULL && t->foreign_key_count > 1 && t->child_count == 0;
+    for (uint32_t i = 0; only_joins && i < t->column_count; i++) {
         const struct dr_sql_column *c = &t->column[i];
-        is_so = c->is_rowid || dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
-                (t->key.count == 1 && t->key.at[0] == i);
-        for (uint32_t k = 0; !is_so && k < t->foreign_key_count; k++) {
-            is_so = is_in_key(&t->foreign_key[k].columns, i);
+        only_joins = c->is_rowid ||
+                     dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
+                     (t->key.count == 1 && t->key.at[0] == i);
+        for (uint32_t k = 0; !only_joins && k < t->foreign_key_count; k++) {
+            only_joins = is_in_key(&t->foreign_key[k].columns, i);
         }
     }
-    return is_so;
+    return only_joins;
 }
 
 /* Where an item can have an account or an author, an address says who has made it. Elsewhere it may
@@ -354,18 +355,18 @@ bool subject_site_only_mentions(const struct subject_search *s, const struct sub
     const struct dr_subject_place *p = site->place;
     const char *name;
     json_t *mask;
-    bool is_so = p->mask != NULL && (p->reason == NULL || p->mentions != NULL) &&
-                 json_object_size(site->wanted) == 0 && json_array_size(p->owners) == 0;
+    bool only_mentions = p->mask != NULL && (p->reason == NULL || p->mentions != NULL) &&
+                         json_object_size(site->wanted) == 0 && json_array_size(p->owners) == 0;
     json_object_foreach((json_t *)p->mask, name, mask)
     {
-        is_so = is_so && is_null_mask(mask) && is_mentioning_field(s, site, name);
+        only_mentions = only_mentions && is_null_mask(mask) && is_mentioning_field(s, site, name);
     }
-    for (uint32_t i = 0; is_so && i < p->lookup_count; i++) {
-        is_so = false;
+    for (uint32_t i = 0; only_mentions && i < p->lookup_count; i++) {
+        only_mentions = false;
         json_object_foreach((json_t *)p->mask, name, mask)
         {
-            is_so = is_so || has_field(site, &p->lookup[i], name);
+            only_mentions = only_mentions || has_field(site, &p->lookup[i], name);
         }
     }
-    return is_so;
+    return only_mentions;
 }

@@ -81,10 +81,9 @@ static enum dr_code confirm_store(struct dr_queue *q, int64_t op_id, const char 
 {
     struct dr_address_plan plan;
     struct dr_store *store = NULL;
-    enum dr_code rc = dr_erasure_read_plan(q, op_id, url, &plan, err);
-    if (rc == DR_OK && (rc = dr_store_open(url, &store, err)) == DR_OK) {
-        rc = dr_address_confirm(&plan, store, err);
-    }
+    DR_TRY(dr_erasure_read_plan(q, op_id, url, &plan, err));
+    DR_TRY(dr_store_open(url, &store, err));
+    const enum dr_code rc = dr_address_confirm(&plan, store, err);
     dr_store_close(store);
     return rc;
 }

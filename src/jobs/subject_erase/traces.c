@@ -49,10 +49,10 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 {
     char *name = dr_asprintf("%s.%s%s%s", schema, table, column != NULL ? "." : "",
                              column != NULL ? column : "");
-    const bool is_so = json_object_get(reasons, name) != NULL ||
-                       json_object_get(reasons, name + strlen(schema) + 1) != NULL;
+    const bool has_reason = json_object_get(reasons, name) != NULL ||
+                            json_object_get(reasons, name + strlen(schema) + 1) != NULL;
     dr_free(name);
-    return is_so;
+    return has_reason;
 }
 
 static bool is_excused(const struct subject_search *s, const struct subject_site *site,
@@ -87,13 +87,14 @@ static bool has_personal_parent(struct subject_search *s, const struct subject_s
         return false;
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
-    bool is_so = false;
+    bool is_personal = false;
     for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
-        is_so = is_so || (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
-                          !is_excused(s, site, k, t->column[i].name));
+        is_personal =
+            is_personal || (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
+                            !is_excused(s, site, k, t->column[i].name));
     }
     dr_sql_table_destroy(t);
-    return is_so;
+    return is_personal;
 }
 
 // NOLINTNEXTLINE(misc-no-recursion)

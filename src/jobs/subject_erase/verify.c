@@ -416,14 +416,15 @@ static bool is_excused(const struct verifier *v, const struct target *t)
     const json_t *excused = json_object_get(v->command, "not_personal");
     const char *database = dr_json_get_string(t->table, "database"),
                *table = dr_json_get_string(t->table, "name");
-    bool is_so = true;
-    for (size_t i = 0; is_so && i < json_array_size(t->probes); i++) {
+    bool are_excused = true;
+    for (size_t i = 0; are_excused && i < json_array_size(t->probes); i++) {
         const json_t *probe = json_array_get(t->probes, i);
-        is_so = !dr_json_get_flag(probe, "is_free") ||
-                subject_is_excused(excused, database, table, NULL) ||
-                subject_is_excused(excused, database, table, dr_json_get_string(probe, "column"));
+        are_excused =
+            !dr_json_get_flag(probe, "is_free") ||
+            subject_is_excused(excused, database, table, NULL) ||
+            subject_is_excused(excused, database, table, dr_json_get_string(probe, "column"));
     }
-    return is_so;
+    return are_excused;
 }
 
 static enum dr_code check_huge(struct verifier *v, const struct target *t, bool *is_huge_out,
@@ -490,11 +491,11 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
 /* A login need not read tables that nothing connects with people. */
 static bool is_unlikely(const struct target *t)
 {
-    bool is_so = t->mapped == NULL;
+    bool are_all_free = t->mapped == NULL;
     for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        is_so = is_so && dr_json_get_flag(json_array_get(t->probes, i), "is_free");
+        are_all_free = are_all_free && dr_json_get_flag(json_array_get(t->probes, i), "is_free");
     }
-    return is_so;
+    return are_all_free;
 }
 
 static enum dr_code sample_and_search(struct verifier *v, bool is_sampled, size_t i,

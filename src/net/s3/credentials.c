@@ -83,12 +83,8 @@ static enum dr_code keep(struct s3_credentials *c, const char *source, const cha
                          struct dr_err *err)
 {
     DR_TRY(copy_secret(key_id, source, c->key_id, sizeof c->key_id, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = copy_secret(secret, source, c->secret, sizeof c->secret, err)) != DR_OK ||
-        (rc = copy_secret(token, source, c->token, sizeof c->token, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(copy_secret(secret, source, c->secret, sizeof c->secret, err));
+    DR_TRY(copy_secret(token, source, c->token, sizeof c->token, err));
     if (c->key_id[0] == '\0' || c->secret[0] == '\0') {
         return dr_fail(err, DR_DENIED, "%s lacks the access key or the secret key", source);
     }
@@ -164,11 +160,7 @@ static enum dr_code from_variables(struct search *s, struct dr_err *err)
 {
     struct s3_credentials *c = s->found;
     DR_TRY(read_variable("AWS_ACCESS_KEY_ID", c->key_id, sizeof c->key_id, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = read_variable("AWS_SECRET_ACCESS_KEY", c->secret, sizeof c->secret, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_variable("AWS_SECRET_ACCESS_KEY", c->secret, sizeof c->secret, err));
     if ((c->key_id[0] == '\0') != (c->secret[0] == '\0')) {
         return dr_fail(err, DR_DENIED, "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
     }

@@ -261,11 +261,9 @@ static enum dr_code remove_names(struct removal *r, struct dr_err *err)
     if (r->s3->versioning != S3_VERSIONED) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
     /* The latest go last, so that an interrupted removal never uncovers an old version. */
-    if ((rc = find_versions(r, err)) != DR_OK || (rc = delete_all(r, &r->older, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(find_versions(r, err));
+    DR_TRY(delete_all(r, &r->older, err));
     return delete_all(r, &r->latest, err);
 }
 

@@ -171,9 +171,8 @@ static enum dr_code attempt(struct call *c, struct s3_reply *reply, enum s3_reme
     s3_copy_region(c->s3, c->region);
     enum dr_code rc = s3_credentials_get(c->s3, c->deadline, &c->credentials, err);
     *remedy_out = rc == DR_UNREACHABLE ? S3_REPEAT : S3_GIVE_UP;
-    if (rc != DR_OK || (rc = send_signed(c, reply, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(rc);
+    DR_TRY(send_signed(c, reply, err));
     const bool is_data = c->request->answer_bytes > 0 && reply->http.status / 100 == 2;
     if (!is_data && reply->http.body != NULL) {
         reply->arena = dr_arena_create(16384);

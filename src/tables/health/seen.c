@@ -349,8 +349,8 @@ static enum dr_code find_orphans(struct dr_queue *q, struct dr_seen *s, struct d
     return DR_OK;
 }
 
-static enum dr_code look_everywhere(struct dr_queue *q, uint32_t wait_ms, struct dr_seen *out,
-                                    const struct dr_catalog_port *port, bool *is_silent,
+static enum dr_code look_everywhere(struct dr_queue *q, const struct dr_catalog_port *port,
+                                    uint32_t wait_ms, struct dr_seen *out, bool *is_silent,
                                     struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
@@ -380,7 +380,7 @@ enum dr_code dr_seen_look(struct dr_queue *q, const struct dr_context *context, 
     const struct dr_catalog_port *port = context == NULL ? NULL : context->catalog;
     bool is_silent = false;
     out->identity = dr_identity_of(port);
-    enum dr_code rc = look_everywhere(q, wait_ms, out, port, &is_silent, err);
+    enum dr_code rc = look_everywhere(q, port, wait_ms, out, &is_silent, err);
     if (rc != DR_OK) {
         dr_seen_fini(out);
         out->is_catalog_silent = is_silent;

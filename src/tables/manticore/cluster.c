@@ -161,13 +161,10 @@ enum dr_code site_detach(struct manticore_site *s, struct site_node *n, size_t s
         return site_end_cluster(s, n, DR_MC_DELETE_CLUSTER, cluster.text, err);
     }
     DR_TRY(site_need_quorum(s, n, cluster.text, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = await_applied(s, n, cluster.text, false, err)) != DR_OK) {
-        return rc;
-    }
-    rc = site_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
-                   .table = site_shard(s, shard).text);
-    return rc == DR_OK ? await_applied(s, n, cluster.text, true, err) : rc;
+    DR_TRY(await_applied(s, n, cluster.text, false, err));
+    DR_TRY(site_send(n, err, .verb = DR_MC_ALTER_DROP, .cluster = cluster.text,
+                     .table = site_shard(s, shard).text));
+    return await_applied(s, n, cluster.text, true, err);
 }
 
 /* Catalogs do not share clusters, because a recovery has to rebuild a cluster as a whole. */

@@ -282,6 +282,13 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
     return verbs[c->verb].run(s, c, err);
 }
 
+static enum dr_code open_and_run(struct manticore_site *site, const struct dr_catalog_port *catalog,
+                                 struct dr_copies_command *c, struct dr_err *err)
+{
+    DR_TRY(open_site(site, catalog, c, err));
+    return run(site, c, err);
+}
+
 enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
                            struct dr_err *err)
 {
@@ -296,10 +303,7 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
     if (c.verb != DR_COPIES_COMPARE) {
         DR_TRY(site_lock(catalog, &lock, err));
     }
-    enum dr_code rc = open_site(&site, catalog, &c, err);
-    if (rc == DR_OK) {
-        rc = run(&site, &c, err);
-    }
+    enum dr_code rc = open_and_run(&site, catalog, &c, err);
     if (lock >= 0) {
         (void)close(lock);
     }

@@ -367,10 +367,7 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_switch_times(jr, r);
     DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc);
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = read_accepted(jr, r, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(read_accepted(jr, r, err));
     return read_remove(jr, r, err);
 }
 

@@ -532,6 +532,13 @@ static enum dr_code find_source(struct turn *t, struct dr_err *err)
     return choose_source(t, err);
 }
 
+static enum dr_code turn_over(struct turn *t, bool *is_capture_ours, bool *is_open,
+                              struct dr_err *err)
+{
+    DR_TRY(prepare(t, is_capture_ours, err));
+    return agree(t, is_open, err);
+}
+
 enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, struct dr_err *err)
 {
     struct turn t = {.f = f, .c = c};
@@ -548,10 +555,7 @@ enum dr_code fleet_cutover(struct fleet *f, const struct dr_table_command *c, st
         let_go(&t, false, err); /* an earlier try may have died with the fences up */
         return rc;
     }
-    rc = prepare(&t, &is_capture_ours, err);
-    if (rc == DR_OK) {
-        rc = agree(&t, &is_open, err);
-    }
+    rc = turn_over(&t, &is_capture_ours, &is_open, err);
     if (rc != DR_OK) {
         if (!is_open) {
             let_go(&t, is_capture_ours, err);

@@ -214,6 +214,15 @@ static enum dr_code match(struct fleet *f, const struct dr_shard_id *id, const j
     return DR_OK;
 }
 
+/* Checks the shard on `node` against the facts of `table` on `model`. */
+static enum dr_code match_model(struct fleet *f, const struct dr_shard_id *id, const char *node,
+                                const char *model, const char *table, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *facts = NULL;
+    DR_TRY(facts_on(f, id, model, table, &facts, err));
+    return match(f, id, facts, node, id->name, err);
+}
+
 /* A table that differs from its front already may move to a node where it stays as it is. */
 enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
                                  const struct dr_shard_id *id, const char *node, struct dr_err *err)
@@ -229,18 +238,11 @@ enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
     if (front == NULL) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *facts = NULL;
     enum dr_code rc =
-        facts_on(f, id, holder, holders == NULL ? shard_name(record, 0) : id->name, &facts, err);
-    if (rc == DR_OK) {
-        rc = match(f, id, facts, node, id->name, err);
-    }
+        match_model(f, id, node, holder, holders == NULL ? shard_name(record, 0) : id->name, err);
     if (rc == DR_REFUSED) {
-        json_decref(facts);
-        facts = NULL;
         dr_err_clear(err);
-        DR_TRY(facts_on(f, id, dr_json_get_string(front, "name"), id->table, &facts, err));
-        return match(f, id, facts, node, id->name, err);
+        return match_model(f, id, node, dr_json_get_string(front, "name"), id->table, err);
     }
     return rc;
 }

@@ -13,12 +13,12 @@ static bool keeps_rows(const char *statement)
     static const char *const verbs[] = {"ALTER",   "CREATE",  "GRANT",    "REVOKE",
                                         "COMMENT", "ANALYZE", "OPTIMIZE", NULL};
     static const char dangers[] = "DROP TRUNCATE REPLACE DETACH USING";
-    bool is_so = dr_sql_begins_with(statement, verbs);
+    bool is_harmless = dr_sql_begins_with(statement, verbs);
     /* The engine is not known here, and each has its own quotes and comments. */
-    for (enum dr_dialect d = DR_SQL_MARIADB; is_so && d <= DR_SQL_SQLITE; d++) {
-        is_so = !(dr_sql_scan_find(d, statement, dangers) != NULL);
+    for (enum dr_dialect d = DR_SQL_MARIADB; is_harmless && d <= DR_SQL_SQLITE; d++) {
+        is_harmless = dr_sql_scan_find(d, statement, dangers) == NULL;
     }
-    return is_so;
+    return is_harmless;
 }
 
 enum dr_code table_guard_legal(const struct fleet *f, const char *table, const char *statement,

@@ -310,7 +310,7 @@ static uint64_t rows_of(const struct prober *p, const char *shard)
     return (uint64_t)rows;
 }
 
-static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct dr_err *err)
+static void fill(const struct prober *p, struct dr_survey *out)
 {
     size_t i;
     const json_t *one;
@@ -331,7 +331,6 @@ static enum dr_code fill(const struct prober *p, struct dr_survey *out, struct d
         out->collection[out->collection_count++] = (struct dr_collection){
             .name = name, .rows_total = rows, .rows_matched = rows, .epoch = 1};
     }
-    return DR_OK;
 }
 
 /* Surveys p->record, or the table that is to be made. */
@@ -420,7 +419,8 @@ static enum dr_code read_survey(void *impl, struct prober *p, const char *spec,
     if (survey->extra == NULL) {
         return dr_fail_text(err);
     }
-    return fill(p, survey, err);
+    fill(p, survey);
+    return DR_OK;
 }
 
 static enum dr_code survey_all(void *impl, const char *spec, struct dr_survey *survey,

@@ -154,16 +154,19 @@ static void let_go(const struct turn *t, struct dr_err *err)
     }
 }
 
+static enum dr_code stop_and_agree(struct turn *t, bool *is_open, struct dr_err *err)
+{
+    DR_TRY(stop_writes(t, err));
+    return table_agree(t->f, make_entry(t, t->from, t->to), has_turned, t, is_open, err);
+}
+
 /* A try that died may have left the tables fenced, and the fronts on the other layout. */
 static enum dr_code turn_over(struct turn *t, struct dr_err *err)
 {
     bool is_open = false;
     DR_TRY(t->is_back ? open_layout(t, t->from, err) : each(t, t->from, TABLE_LAYOUT_UNFENCE, err));
     DR_TRY(prepare(t, err));
-    enum dr_code rc = stop_writes(t, err);
-    if (rc == DR_OK) {
-        rc = table_agree(t->f, make_entry(t, t->from, t->to), has_turned, t, &is_open, err);
-    }
+    enum dr_code rc = stop_and_agree(t, &is_open, err);
     if (rc != DR_OK && !is_open) {
         let_go(t, err);
     }
