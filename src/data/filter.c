@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/json_build.h"
+
 static const char *const op_names[] = {"eq", "ne", "lt", "le", "gt", "ge", "in", "is_null"};
 static const char *const op_signs[] = {"=", "!=", "<", "<=", ">", ">=", "in"};
 
@@ -146,10 +148,7 @@ static json_t *term_value_json(const struct dr_term *t)
     }
     json_t *array = json_array();
     for (uint32_t i = 0; i < t->value_count; i++) {
-        if (json_array_append_new(array, dr_value_to_json(&t->value[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
+        dr_json_push(&array, dr_value_to_json(&t->value[i]));
     }
     return array;
 }

@@ -3,7 +3,6 @@
 #include "data/value.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <inttypes.h>
 #include <math.h>
 #include <string.h>
@@ -14,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/hex.h"
+#include "base/json_build.h"
 
 enum { CODEC_VERSION = 1, HEAD_BYTES = 5, VALUES_MAX = 1 << 20 };
 
@@ -256,10 +256,7 @@ json_t *dr_bound_to_json(const struct dr_bound *b)
 {
     json_t *array = json_array();
     for (uint32_t i = 0; i < b->parts; i++) {
-        if (json_array_append_new(array, dr_value_to_json(&b->part[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
+        dr_json_push(&array, dr_value_to_json(&b->part[i]));
     }
     return array;
 }
@@ -361,28 +358,6 @@ void dr_value_print(const struct dr_value *v, struct dr_str *out)
 /* --- binary codec: version, count (4 bytes), then per value its type and its payload -----------
  */
 
-static void put_u32(unsigned char *at, uint32_t n)
-{
-    n = htole32(n);
-    memcpy(at, &n, sizeof n);
-}
-
-static void put_u64(unsigned char *at, uint64_t n)
-{
-    n = htole64(n);
-    memcpy(at, &n, sizeof n);
-}
-
-static uint32_t get_u32(const unsigned char *at)
-{
-    return (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16 | (uint32_t)at[3] << 24;
-}
-
-static uint64_t get_u64(const unsigned char *at)
-{
-    return (uint64_t)get_u32(at) | (uint64_t)get_u32(at + 4) << 32;
-}
-
 /* The fixed part of one encoded value into `buf` (9 bytes room); returns its length. */
 static size_t encode_head(const struct dr_value *v, unsigned char *buf)
 {
@@ -390,17 +365,17 @@ static size_t encode_head(const struct dr_value *v, unsigned char *buf)
     buf[0] = (unsigned char)v->type;
     switch (v->type) {
     case DR_V_INT:
-        put_u64(buf + 1, (uint64_t)v->i);
+        dr_put_le(buf + 1, (uint64_t)v->i, 8);
         return 9;
     case DR_V_REAL:
         memcpy(&bits, &v->r, sizeof bits);
-        put_u64(buf + 1, bits);
+        dr_put_le(buf + 1, bits, 8);
         return 9;
     case DR_V_TEXT:
     case DR_V_BLOB:
     case DR_V_TAGGED:
         assert(v->len <= UINT32_MAX);
-        put_u32(buf + 1, (uint32_t)v->len);
+        dr_put_le(buf + 1, (uint32_t)v->len, 4);
         return 5;
     case DR_V_MIN:
     case DR_V_NULL:
@@ -419,7 +394,7 @@ void dr_values_encode(const struct dr_value *v, uint32_t count, struct dr_str *o
     size_t used = HEAD_BYTES;
     assert(count <= VALUES_MAX);
     chunk[0] = CODEC_VERSION;
-    put_u32(chunk + 1, count);
+    dr_put_le(chunk + 1, count, 4);
     for (uint32_t i = 0; i < count; i++) {
         size_t len = has_bytes(&v[i]) ? v[i].len : 0;
         used += encode_head(&v[i], chunk + used);
@@ -447,7 +422,7 @@ static size_t decode_one(const unsigned char *at, size_t left, struct dr_value *
         if (left < 9) {
             return 0;
         }
-        uint64_t bits = get_u64(at + 1);
+        uint64_t bits = dr_get_le(at + 1, 8);
         if (v->type == DR_V_INT) {
             v->i = (int64_t)bits;
         } else {
@@ -456,10 +431,10 @@ static size_t decode_one(const unsigned char *at, size_t left, struct dr_value *
         return isnan(v->r) ? 0 : 9;
     }
     if (has_bytes(v)) {
-        if (left < 5 || get_u32(at + 1) > left - 5) {
+        if (left < 5 || dr_get_le(at + 1, 4) > left - 5) {
             return 0;
         }
-        v->len = get_u32(at + 1);
+        v->len = dr_get_le(at + 1, 4);
         v->data = at + 5;
         return v->type == DR_V_TAGGED && v->len == 0 ? 0 : 5 + v->len;
     }
@@ -475,7 +450,7 @@ enum dr_code dr_values_decode(const void *data, size_t bytes, struct dr_value *v
     if (bytes < HEAD_BYTES || at[0] != CODEC_VERSION) {
         return dr_fail(err, DR_CORRUPT, "encoded values: invalid header");
     }
-    uint32_t count = get_u32(at + 1);
+    uint32_t count = (uint32_t)dr_get_le(at + 1, 4);
     if (count > count_max) {
         return dr_fail(err, DR_CORRUPT, "encoded values: %" PRIu32 " where at most %" PRIu32 " fit",
                        count, count_max);
@@ -504,7 +479,7 @@ int64_t dr_value_hash(const struct dr_value *v)
         (double)(int64_t)v->r == v->r) {
         n = (struct dr_value){.type = DR_V_INT, .i = (int64_t)v->r};
     }
-    put_u32(head + 1, 1);
+    dr_put_le(head + 1, 1, 4);
     size_t bytes = HEAD_BYTES + encode_head(&n, head + HEAD_BYTES);
     (void)XXH64_reset(&state, 0);
     (void)XXH64_update(&state, head, bytes);

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/mem.h"
 
 enum { OPS_MAX = 64, BUCKETS = 150, RESOLUTIONS = 3, SPEED_BUCKETS = 15, SPAN_MS_MIN = 1000 };
@@ -133,10 +134,7 @@ static json_t *ring_json(const struct series *s, int resolution, dr_mono_ms now)
         const int64_t span_ms = age_ms(s, now) - n * interval;
         json_t *point =
             point_json(bucket_at(s, resolution, n), span_ms < interval ? span_ms : interval);
-        if (json_array_append_new(points, point) != 0) {
-            json_decref(points);
-            return NULL;
-        }
+        dr_json_push(&points, point);
     }
     return json_pack("{s:I, s:o}", "interval_ms", (json_int_t)interval, "points", points);
 }

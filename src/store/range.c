@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "store/handle.h"
 
 static const char *const access_names[] = {"shard-range", "shard-hashed", "index", "scan", "keys"};
@@ -12,10 +13,7 @@ static json_t *names_json(const struct dr_range *r)
 {
     json_t *array = json_array();
     for (uint32_t i = 0; i < r->key_count; i++) {
-        if (json_array_append_new(array, json_string(r->key[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
+        dr_json_push(&array, json_string(r->key[i]));
     }
     return array;
 }

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/json_scan.h"
 #include "base/words.h"
 #include "tables/catalog/record.h"
@@ -89,35 +90,23 @@ json_t *dr_table_names_json(const struct dr_table_names *names)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < names->count; i++) {
-        if (json_array_append_new(list, json_string(names->name[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        dr_json_push(&list, json_string(names->name[i]));
     }
     return list;
-}
-
-/* A failure releases the object and leaves NULL. */
-static void put(json_t **j, const char *key, json_t *value)
-{
-    if (json_object_set_new(*j, key, value) != 0) {
-        json_decref(*j);
-        *j = NULL;
-    }
 }
 
 static void put_layouts(json_t **j, unsigned has, const struct dr_table_command *c)
 {
     if ((has & HAS_LAYOUTS) != 0) {
-        put(j, "from", json_incref(c->from_layout));
-        put(j, "to", json_incref(c->to_layout));
+        dr_json_put(j, "from", json_incref(c->from_layout));
+        dr_json_put(j, "to", json_incref(c->to_layout));
     }
     if ((has & HAS_NUMBER) != 0) {
-        put(j, "number", json_integer((json_int_t)c->number));
+        dr_json_put(j, "number", json_integer((json_int_t)c->number));
     }
     if ((has & HAS_COLUMNS) != 0 && c->like != NULL) {
-        put(j, "like", json_string(c->like));
-        put(j, "from", json_string(c->source));
+        dr_json_put(j, "like", json_string(c->like));
+        dr_json_put(j, "from", json_string(c->source));
     }
 }
 
@@ -126,56 +115,57 @@ json_t *dr_table_command_encode(const struct dr_table_command *c)
     unsigned has = verbs[c->verb].has;
     json_t *j = json_pack("{s:s}", "fleet", verbs[c->verb].name);
     if ((has & HAS_ENTRY) != 0) {
-        put(&j, "entry", json_incref(c->entry));
+        dr_json_put(&j, "entry", json_incref(c->entry));
     }
     if ((has & HAS_SHARD) != 0 || ((has & HAS_UNTIL) != 0 && c->shard.name != NULL)) {
-        put(&j, "shard",
-            json_pack("{s:s,s:s,s:s,s:s}", "name", c->shard.name, "table", c->shard.table, "owner",
-                      c->shard.owner, "operation", c->shard.operation));
+        dr_json_put(&j, "shard",
+                    json_pack("{s:s,s:s,s:s,s:s}", "name", c->shard.name, "table", c->shard.table,
+                              "owner", c->shard.owner, "operation", c->shard.operation));
     }
     if ((has & HAS_COLUMNS) != 0) {
-        put(&j, "columns", json_string(c->columns));
-        put(&j, "extra", json_string(c->extra));
+        dr_json_put(&j, "columns", json_string(c->columns));
+        dr_json_put(&j, "extra", json_string(c->extra));
     }
     if ((has & HAS_MOVE) != 0) {
-        put(&j, "from", json_string(c->source));
-        put(&j, "to", dr_table_names_json(&c->to));
+        dr_json_put(&j, "from", json_string(c->source));
+        dr_json_put(&j, "to", dr_table_names_json(&c->to));
     }
     if ((has & HAS_LEFT) != 0) {
-        put(&j, "left_max", json_integer((json_int_t)c->left_max));
+        dr_json_put(&j, "left_max", json_integer((json_int_t)c->left_max));
     }
     if ((has & HAS_SWITCH) != 0) {
-        put(&j, "number", json_integer((json_int_t)c->number));
-        put(&j, "from", dr_table_names_json(&c->from));
-        put(&j, "to", dr_table_names_json(&c->to));
-        put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
+        dr_json_put(&j, "number", json_integer((json_int_t)c->number));
+        dr_json_put(&j, "from", dr_table_names_json(&c->from));
+        dr_json_put(&j, "to", dr_table_names_json(&c->to));
+        dr_json_put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
     if ((has & HAS_SWITCH) != 0 && c->dead.count > 0) {
-        put(&j, "dead", dr_table_names_json(&c->dead));
+        dr_json_put(&j, "dead", dr_table_names_json(&c->dead));
     }
     if ((has & HAS_UNTIL) != 0) {
-        put(&j, "until", json_integer(c->until));
-        put(&j, "hold_s", json_integer((json_int_t)c->hold_s));
+        dr_json_put(&j, "until", json_integer(c->until));
+        dr_json_put(&j, "hold_s", json_integer((json_int_t)c->hold_s));
     }
     if ((has & HAS_RETIRE) != 0) {
-        put(&j, "uncapture", c->uncapture == NULL ? json_null() : json_string(c->uncapture));
-        put(&j, "drop", dr_table_names_json(&c->drop));
+        dr_json_put(&j, "uncapture",
+                    c->uncapture == NULL ? json_null() : json_string(c->uncapture));
+        dr_json_put(&j, "drop", dr_table_names_json(&c->drop));
     }
     if ((has & HAS_URL) != 0 && c->url != NULL) {
-        put(&j, "url", json_string(c->url));
+        dr_json_put(&j, "url", json_string(c->url));
     }
     if ((has & HAS_URL) != 0 && c->command != NULL) {
-        put(&j, "command", json_string(c->command));
+        dr_json_put(&j, "command", json_string(c->command));
     }
     if ((has & HAS_STATEMENT) != 0) {
-        put(&j, "statement", json_string(c->statement));
-        put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
+        dr_json_put(&j, "statement", json_string(c->statement));
+        dr_json_put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
     if ((has & HAS_LOCK) != 0 && c->fence_ms > 0) {
-        put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
+        dr_json_put(&j, "fence_ms", json_integer((json_int_t)c->fence_ms));
     }
     if ((has & HAS_EMPTY) != 0 && c->is_only_empty) {
-        put(&j, "only_empty", json_true());
+        dr_json_put(&j, "only_empty", json_true());
     }
     put_layouts(&j, has, c);
     return j;

@@ -45,9 +45,8 @@ static json_t *addresses(const char *list)
         static const char replication[] = ":replication";
         size_t tail = sizeof replication - 1;
         bool is_twin = bytes > tail && strncmp(list + bytes - tail, replication, tail) == 0;
-        if (bytes > 0 && !is_twin && json_array_append_new(j, json_stringn(list, bytes)) != 0) {
-            json_decref(j);
-            return NULL;
+        if (bytes > 0 && !is_twin) {
+            dr_json_push(&j, json_stringn(list, bytes));
         }
         list += bytes;
         list += *list == ',';

@@ -12,6 +12,7 @@
 
 #include "adapters/mongodb/number_private.h"
 #include "adapters/mongodb/select_private.h"
+#include "base/bytes.h"
 
 enum { OID_BYTES = 12, LONG_BYTES = 8, DECIMAL_BYTES = 16, BINARY_HEAD = 5 };
 
@@ -20,15 +21,6 @@ static void put_u64(uint8_t *to, uint64_t n)
     for (unsigned i = 0; i < LONG_BYTES; i++) {
         to[i] = (uint8_t)(n >> (8 * (LONG_BYTES - 1 - i)));
     }
-}
-
-static uint64_t get_u64(const uint8_t *from)
-{
-    uint64_t n = 0;
-    for (unsigned i = 0; i < LONG_BYTES; i++) {
-        n = n << 8 | from[i];
-    }
-    return n;
 }
 
 static void make_tagged(struct dr_arena *a, enum dr_tag tag, const void *head, size_t head_bytes,
@@ -212,11 +204,12 @@ static bool append_tagged(bson_t *to, const char *field, const uint8_t *data, si
         return n == 1 && bson_append_bool(to, field, -1, at[0] != 0);
     case DR_TAG_DATE:
         return n == LONG_BYTES &&
-               bson_append_date_time(to, field, -1, (int64_t)(get_u64(at) ^ UINT64_C(1) << 63));
+               bson_append_date_time(to, field, -1,
+                                     (int64_t)(dr_get_be(at, LONG_BYTES) ^ UINT64_C(1) << 63));
     case DR_TAG_TIMESTAMP:
         return n == LONG_BYTES &&
-               bson_append_timestamp(to, field, -1, (uint32_t)(get_u64(at) >> 32),
-                                     (uint32_t)get_u64(at));
+               bson_append_timestamp(to, field, -1, (uint32_t)(dr_get_be(at, LONG_BYTES) >> 32),
+                                     (uint32_t)dr_get_be(at, LONG_BYTES));
     case DR_TAG_REGEX:
         return append_raw(to, field, BSON_TYPE_REGEX, at, n);
     case DR_TAG_OTHER:

@@ -8,7 +8,7 @@
 #include "adapters/mongodb/mongodb_private.h"
 #include "base/discreet.h"
 
-enum { TEXT_BYTES = 512, WRITE_CONCERN_CODE = 64 };
+enum { TEXT_BYTES = 512 };
 
 /* `written`: the code for writes, where a shard may have done its part before the error. */
 struct meaning {

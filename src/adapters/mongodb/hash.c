@@ -15,7 +15,7 @@
 #include "adapters/mongodb/number_private.h"
 #include "base/bytes.h"
 
-enum { MD5_BYTES = 16, DEPTH_MAX = 200 };
+enum { DEPTH_MAX = 200 };
 
 /* Hashing can fail only if the library runs out of memory. */
 static void add(EVP_MD_CTX *ctx, const void *data, size_t bytes)

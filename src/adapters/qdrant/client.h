@@ -15,8 +15,7 @@
 
 enum {
     DR_QDRANT_ANSWER_BYTES_MAX = 256 * 1024 * 1024,
-    DR_QDRANT_REQUEST_BYTES = 16 * 1024 * 1024, /* half of what a server takes by default */
-    DR_QDRANT_CALLS_MAX = 4,                    /* at once */
+    DR_QDRANT_CALLS_MAX = 4, /* at once */
 };
 
 struct dr_qdrant; /* opaque */

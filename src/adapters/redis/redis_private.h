@@ -31,7 +31,6 @@ enum {
     REDIS_SAFE_BYTES = 1000 * 1000, /* a command that no server's limits refuse */
 };
 
-#define REDIS_SLOT_NONE UINT32_MAX
 #define REDIS_WATCH_STRAY UINT64_MAX /* something is WATCHed, but no whole read */
 #define REDIS_THE_KEY "<key>"        /* stands for the key in a list of words */
 #define REDIS_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})

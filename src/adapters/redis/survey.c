@@ -132,10 +132,8 @@ static json_t *slot_ranges(const struct redis_store *s, uint16_t node)
         while (slot < REDIS_SLOTS && s->owner[slot] == node + 1) {
             slot++;
         }
-        if (slot > from &&
-            json_array_append_new(ranges, json_pack("[i, i]", (int)from, (int)slot - 1)) != 0) {
-            json_decref(ranges);
-            ranges = NULL;
+        if (slot > from) {
+            dr_json_push(&ranges, json_pack("[i, i]", (int)from, (int)slot - 1));
         }
     }
     return ranges;

@@ -28,7 +28,6 @@ enum {
     POINTS_CHUNK_MAX = 1000,
     POINTS_PAGE_MAX = 10000, /* of one scroll */
     POINTS_IDS_MAX = 100000, /* of one request */
-    STALE_TRIES_MAX = 20,
     ORDER_LOCKS = 16,
     PROMOTIONS_KEPT = 64,
 };

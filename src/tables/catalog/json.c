@@ -98,10 +98,8 @@ json_t *dr_table_to_json(const struct dr_table_info *t, bool with_secrets)
                   "operation", t->operation, "what", t->what, "version", (json_int_t)t->version,
                   "routing", dr_table_has_front(t) ? "front" : DR_TABLE_ROUTING, "nodes",
                   show_nodes(t, with_secrets), "shards", show_shards(t));
-    if (j != NULL && options[0] != '\0' &&
-        json_object_set_new(j, "options", json_loads(options, 0, NULL)) != 0) {
-        json_decref(j);
-        return NULL;
+    if (options[0] != '\0') {
+        dr_json_put(&j, "options", json_loads(options, 0, NULL));
     }
     return j;
 }

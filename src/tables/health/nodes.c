@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/clock.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "shards/admin.h"
 #include "tables/health/health_private.h"
@@ -323,12 +324,9 @@ static json_t *result_of(struct one_node *n)
     if (j == NULL) {
         j = json_pack("{s:b, s:s}", "answered", 0, "why", "it did not answer in time");
     }
-    if (json_object_set_new(j, "name", json_string(n->name)) != 0 ||
-        json_object_set_new(j, "url", json_string(n->url)) != 0 ||
-        json_object_set_new(j, "engine", json_string(n->is_manticore ? "manticore" : "sql")) != 0) {
-        json_decref(j);
-        return NULL;
-    }
+    dr_json_put(&j, "name", json_string(n->name));
+    dr_json_put(&j, "url", json_string(n->url));
+    dr_json_put(&j, "engine", json_string(n->is_manticore ? "manticore" : "sql"));
     return j;
 }
 

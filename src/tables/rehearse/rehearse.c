@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/backoff.h"
 #include "base/mem.h"
 #include "engine/step/step.h"
@@ -44,7 +45,8 @@ struct stage {
     int64_t op_id;
     char *request; /* stored text of the operation */
     struct done_step *step;
-    uint32_t count, room;
+    uint32_t count;
+    size_t room;
     json_t *after_all; /* fingerprint after the last forward step */
     struct dr_rehearsal *out;
 };
@@ -379,12 +381,7 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
 
 static void remember(struct stage *t, int64_t step_id, json_t *before)
 {
-    if (t->count == t->room) {
-        uint32_t room = t->room == 0 ? 32 : t->room * 2;
-        struct done_step *grown = dr_realloc(t->step, room * sizeof *grown);
-        t->step = grown;
-        t->room = room;
-    }
+    DR_ARRAY_GROW(t->step, t->count, t->room);
     t->step[t->count++] = (struct done_step){.id = step_id, .before = before};
 }
 
