@@ -18,7 +18,7 @@ from typing import Any
 from bench_sql import OPTIONS
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "family"))
-from shop import CHILDREN, Application, Site, create_shop  # type: ignore[import]  # noqa: E402
+from family_shop import CHILDREN, Application, Site, create_shop  # type: ignore[import]  # noqa: E402
 
 SCRIPT_USERS = 500  # 10,000 rows, like drover's largest batch
 

@@ -49,14 +49,14 @@ THREADS = {
     "src/engine/step/ahead.c": "test_move_threads",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
-    "src/engine/worker/member.c": "test_daemons.sh",
+    "src/engine/worker/member.c": "test_daemons.py",
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_obs test_metrics "
                                 "test_statsd",
     "src/raft/node.c": "test_raft test_raft_catalog",
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/adapters/mongodb/reader.c": "test_mongodb_reader",
-    "src/adapters/objects/objects_store.c": "test_s3_purge.sh",
-    "src/shards/swap.c": "test_table_distribute.sh",
+    "src/adapters/objects/objects_store.c": "test_s3_purge.py",
+    "src/shards/swap.c": "test_table_distribute.py",
     "src/adapters/sql_server/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
 }
@@ -123,7 +123,7 @@ WITH_LONG_FORM = {"test_ages_sql", "test_approvals", "test_archive_outcomes", "t
 # In `make soak` these run once more, with MySQL in the place of MariaDB.
 ON_MYSQL = ("test_conform test_move_threads test_purge test_purge_trouble test_sql_store test_sql_undo test_sql_walk "
             "test_sqldb test_sqldb_tls test_sqldb_trouble").split()
-# e2e/shared_state.py runs the first three of these on PostgreSQL, and all of them in `make soak`.
+# e2e/test_shared_state.py runs the first three of these on PostgreSQL, and all of them in `make soak`.
 ON_POSTGRES = [f"test_queue{name}" for name in ("_rounds", "_trouble", "_sim", "", "_keep", "_rollback", "_undo")]
 # The options of each crash test's short form, and of the parts of its long form.
 CRASH = {
@@ -194,7 +194,7 @@ def threaded_tests(mode):
 def programs(mode, variant):
     """The names of the C test programs that run in this variant."""
     if variant == "tsan":
-        return {name for name in threaded_tests(mode) if not name.endswith(".sh")}
+        return {name for name in threaded_tests(mode) if not name.endswith(".py")}
     names = {source.stem for source in Path("tests").rglob("test_*.c")
              if mode != "quick" or str(source.parent.relative_to("tests")) in QUICK}
     if mode != "test":
@@ -214,7 +214,7 @@ def scripts(mode, variant):
 
     def is_run(script):
         if variant == "tsan":
-            return f"{script}.sh" in threaded_tests(mode)
+            return f"{script}.py" in threaded_tests(mode)
         if mode == "test":
             return bool(UNDER_ASAN.match(script)) == (variant == "asan")
         return mode != "quick" and (variant, script) != ("coverage", "test_install")
@@ -226,7 +226,7 @@ def scripts(mode, variant):
             name = prefix + script.replace("_", " ") + f" {n + 1}" * (is_long and len(long) > 1)
             seed = f"--seed {soak_seed() + n * ('--part' not in options)}" * is_long
             yield name, f"python3 tests/crash/{script}.py {folder_of(script)} {options} {seed}"
-    for script in sorted(Path("tests/e2e").glob("test_*.sh")):
+    for script in sorted([*Path("tests/e2e").glob("test_*.py"), *Path("tests/e2e").glob("test_*.sh")]):
         form = "--long" * (is_long and script.stem in WITH_LONG_FORM)
         if is_run(script.stem):
             cases = TSAN_CASES[script.stem] if (mode, variant) == ("test", "tsan") else ""

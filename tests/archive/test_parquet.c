@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Parquet's conversions, on values that no database writes, and when memory is short. Other readers
- * judge whole files in e2e/export_readers.py. */
+ * judge whole files in e2e/test_export_readers.py. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

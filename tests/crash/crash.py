@@ -28,6 +28,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from harness import Failed, finish, start_command  # noqa: E402
+
 SHARDS = ("s1", "s2", "s3", "s4")
 TRIES_MAX = 20
 KINDS = ("drop", "tables", "purge")
@@ -49,10 +52,6 @@ def folder():
     memory = os.environ.get("TMPDIR", "/dev/shm")
     has_room = os.access(memory, os.W_OK) and shutil.disk_usage(memory).free > 1 << 30
     return tempfile.mkdtemp(prefix="drover-crash.", dir=memory if has_room else None)
-
-
-class Failed(Exception):
-    pass
 
 
 class Bench:
@@ -116,11 +115,8 @@ class Trial:
                     % (JOBS[kind], self.dir, "true" if irreversible else "false"))
 
     def start(self, args, env=None):
-        full = dict(os.environ, **(env or {}))
-        return subprocess.Popen(
-            [self.bench.drover, "--data", self.data, "--quiet"] + args,
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env=full, text=True)
+        return start_command([self.bench.drover, "--data", self.data, "--quiet", *args], variables=env,
+                             stderr=subprocess.STDOUT)
 
     def finish(self, process):
         try:
@@ -381,8 +377,7 @@ def main():
         print(f"crash: {kills + k} kills, {k} of them at random (seed {args.seed})")
     finally:
         shutil.rmtree(bench.top, ignore_errors=True)
-    print(f"{passed} passed, {failed} failed")
-    return 1 if failed or not passed else 0
+    return finish(passed=passed, failed=failed)
 
 
 if __name__ == "__main__":

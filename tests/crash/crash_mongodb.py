@@ -17,17 +17,16 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 SUPPORT = os.path.join(HERE, "..", "support")
 sys.path.insert(0, HERE)
 sys.path.insert(0, SUPPORT)
-
 import crash  # noqa: E402
 import mongo_tool  # noqa: E402
-from crash import Failed, kill_at_points, kill_at_random, learn_points  # noqa: E402
+from crash import kill_at_points, kill_at_random, learn_points  # noqa: E402
+from harness import Failed, finish, skip_suite_if, until  # noqa: E402
 
 SERVER_SCRIPT = os.path.join(SUPPORT, "mongo_server.sh")
 TENANT, OTHER_TENANT, NEIGHBOUR, STATUS = (f"{name}_crash_drover" for name in ("acme", "initech", "globex", "status"))
@@ -116,11 +115,9 @@ class Trial(crash.Trial):
         its batch is not counted (docs/mongodb-drop.md), so the exact counts here need it to end first."""
         code, out = super().finish(process)
         pipeline = [{"$currentOp": {"localOps": True, "idleConnections": True}}, {"$match": {"appName": "drover"}}]
-        limit = time.monotonic() + crash.TRIAL_SECONDS_MAX
-        while code < 0 and self.bench.client.all("admin", {"aggregate": 1, "pipeline": pipeline, "cursor": {}}):
-            if time.monotonic() > limit:
-                raise Failed("the router keeps connections of a killed drover")
-            time.sleep(0.01)
+        if code < 0:
+            until(lambda: not self.bench.client.all("admin", {"aggregate": 1, "pipeline": pipeline, "cursor": {}}),
+                  crash.TRIAL_SECONDS_MAX, pause=0.01, what="the router to close the connections of a killed drover")
         return code, out
 
     def run_whole(self):
@@ -191,9 +188,7 @@ def main():
     p.add_argument("--long", action="store_true")
     args = p.parse_args()
     available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
-    if available.returncode != 0:
-        print(f"SKIP crash_mongodb: {available.stdout.strip()}\n0 passed, 0 failed, 1 skipped")
-        return 0
+    skip_suite_if(available.returncode and available.stdout.strip(), "crash_mongodb")
     passed = failed = kills = 0
     bench = Bench(os.path.abspath(args.build), args.documents, args.long)
     lanes = [bench]
@@ -216,8 +211,7 @@ def main():
         print(f"crash: {kills + killed} kills, {killed} of them at random (seed {args.seed})")
     finally:
         bench.stop()
-    print(f"{passed} passed, {failed} failed, 0 skipped")
-    return 1 if failed or not passed else 0
+    return finish(passed=passed, failed=failed)
 
 
 if __name__ == "__main__":

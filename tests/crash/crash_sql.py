@@ -23,8 +23,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
-from crash import Failed, Trial, folder, kill_at_points, kill_at_random, learn_points  # noqa: E402
+from crash import Trial, folder, kill_at_points, kill_at_random, learn_points  # noqa: E402
 from sql_database import Database, why_missing  # noqa: E402
+from harness import Failed, finish  # noqa: E402
 
 WHERE = {"number": "due < 7000", "text": "due >= 5000 OR kept IS NULL"}
 JOBS = ("number", "text")  # by a number, and by two columns of which one is text: two ways to walk
@@ -216,8 +217,7 @@ def main():
     with ThreadPoolExecutor(len(kinds)) as pool:
         counts = list(pool.map(lambda kind: crash(os.path.abspath(args.build), kind, args), kinds))
     passed, failed, skipped = (sum(column) for column in zip(*counts))
-    print(f"{passed} passed, {failed} failed, {skipped} skipped")
-    return 1 if failed or not passed + skipped else 0
+    return finish(passed=passed, failed=failed, skipped=skipped)
 
 
 if __name__ == "__main__":

@@ -26,7 +26,8 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support"
 from shard_nodes import KINDS, Nodes  # noqa: E402
 from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts  # noqa: E402
 from table_faults import fault_of, inner_points, part_of, verbs_of  # noqa: E402
-from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Case, Failed  # noqa: E402
+from table_lib import Case  # noqa: E402
+from harness import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed, finish  # noqa: E402
 
 SHARDS, ROWS = 4, 150
 SMALL_TRIALS = {"sqlite": 2, "mariadb": 3, "postgres": 3}  # of each change; together they meet every sort
@@ -346,8 +347,7 @@ def main():
             list(pool.map(Bench.close, benches))
     for text in FAILURES:
         print(text)
-    print(f"{total[1] + total[2]} passed, {total[3]} failed")
-    return 1 if total[3] or not total[1] + total[2] else 0
+    return finish(passed=total[1] + total[2], failed=total[3])
 
 
 if __name__ == "__main__":

@@ -26,8 +26,8 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
 from table_faults import by_sorts, part_of  # noqa: E402
 from table_manticore_care import take_aside  # noqa: E402
-from table_manticore_lib import Case, Nodes, must  # noqa: E402
-from table_lib import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed  # noqa: E402
+from table_manticore_lib import Case, Nodes  # noqa: E402
+from harness import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed, finish, must  # noqa: E402
 
 CHANGES = {
     "create rf 1": {"rf": 1, "what": "create", "numbers": (1, 2, 3)},
@@ -407,10 +407,9 @@ def main():
         total = table_of(bench)
     finally:
         bench.close()
-    print(f"{total[1] + total[2]} passed, {total[3]} failed")
     if 2 * total[4] < total[0]:
         print("crash: FAILED: most of the failures did not come about")
-    return 1 if total[3] or not total[1] + total[2] or 2 * total[4] < total[0] else 0
+    return finish(passed=total[1] + total[2], failed=total[3]) or int(2 * total[4] < total[0])
 
 
 if __name__ == "__main__":

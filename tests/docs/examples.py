@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the code blocks of one page, inside namespaces that run.py made: examples.py BUILD FOLDER PAGE"""
+"""Runs the code blocks of one page, inside namespaces that test_docs.py made: examples.py BUILD FOLDER PAGE"""
 import contextlib
 import importlib
 import importlib.util
@@ -95,7 +95,6 @@ def run_block(host, fixture, block):
 
 
 def main(build, folder, name):
-    sys.path.append(str(ROOT / "tests/support"))
     page = Page(PATHS[name])
     host = Host(build, pathlib.Path(folder), page)
     module = f"pages.{name.replace('-', '_')}"

@@ -8,29 +8,17 @@ import pathlib
 import re
 import socket
 import subprocess
+import sys
 import tempfile
 import threading
-import time
 import urllib.request
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "support"))
+from harness import wait_for  # noqa: E402
 
 WAIT_S = 300
 LISTEN = "127.0.0.1:8350"
 KEPT_VARIABLES = r"SQL_SERVER_|VERBOSE|\w+SAN_OPTIONS|DROVER_TEST_(SERVERS|\w+_BIN)"
-
-
-def same(found, expected):
-    if isinstance(found, set):
-        assert found == expected, f"missing: {sorted(expected - found)}, unexpected: {sorted(found - expected)}"
-    assert found == expected, f"found {found!r}, expected {expected!r}"
-
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + WAIT_S
-    pause = 0.01
-    while not condition():
-        assert time.monotonic() < deadline, f"gave up waiting for {what}"
-        time.sleep(pause)
-        pause = min(pause * 1.3, 0.3)
 
 
 def copy(source, target):

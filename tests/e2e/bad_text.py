@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gives every option and argument a value that is not UTF-8. It works, or it is an error of the user's.
-An option that several commands share is tried once. Usage: bad_text.py DROVER"""
+An option that several commands share is tried once. Usage: bad_text.py BUILD"""
 import json
 import os
 import pathlib
@@ -11,12 +11,12 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-from ports import reserve_port  # noqa: E402
+import paths  # noqa: F401
+from ports import reserve_port
+from harness import DROVER, INPUT, finish, outcomes, run_command, truth
 
-DROVER = os.path.abspath(sys.argv[1])
 BAD = os.fsdecode(b"t.\xff=t")
-INTERNAL, INPUT = 1, 4
+INTERNAL = 1
 COMMON = "options of all commands:"  # wording: a heading of the help
 ENDLESS = ("serve", "work", "watch", "tokenserver purge")
 PATHS = ("--data", "--report", "--output", "--idempotency-key")  # these must go on taking any bytes
@@ -27,8 +27,7 @@ WORDS = {"OP": "2", "JOB": "job.json", "JOB|OP": "job.json", "OP|PATH": "1"}
 
 
 def run(*words):
-    done = subprocess.run([DROVER, *words], stdin=subprocess.DEVNULL, capture_output=True, timeout=120, check=False,
-                          env=dict(os.environ, DROVER_DATA="data"))
+    done = run_command([DROVER, *words], None, text=False, variables={"DROVER_DATA": "data"})
     return done.returncode, (done.stdout + done.stderr).decode(errors="replace")
 
 
@@ -82,7 +81,6 @@ def list_trials():
 
 def main():
     prepare()
-    count = failed = 0
     for name, words, options in list_trials():
         code, said = attempt(words, options)
         is_good = code > INTERNAL or code == 0
@@ -93,11 +91,8 @@ def main():
         if code == 0:  # what was stored can still be shown
             is_good = is_good and all(run(*look, "--json")[0] in (0, 13) for look in
                                       (("status",), ("explain", "2"), ("policy", "list"), ("legal-hold", "list")))
-        count, failed = count + 1, failed + (not is_good)
-        if not is_good:
-            print(f"FAIL {ascii(words)} {name}: exit {code}: {said[-200:]}")
-    print(f"{count - failed} passed, {failed} failed, 0 skipped")
-    return int(failed > 0 or count < 200)
+        truth(f"{ascii(words)} {name}:", is_good, f"exit {code}: {said[-200:]}")
+    return finish() or int(outcomes.total() < 200)
 
 
 with tempfile.TemporaryDirectory() as top:

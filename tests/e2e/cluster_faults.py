@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of cluster.py in which peers are killed, left behind, or cut off."""
+"""Cases of test_cluster.py in which peers are killed, left behind, or cut off."""
 import ctypes
 import glob
 import os
@@ -8,13 +8,14 @@ import signal
 import subprocess
 import threading
 
-from cluster_lib import (Cluster, Lost, count, is_custom, in_parallel, promote, promote_until_done,
-                         refuse_another_key, routes, same, skip, truth, upsert, wait_for, Asker)
+from cluster_lib import (Asker, Cluster, Lost, count, in_parallel, is_custom, promote, promote_until_done,
+                         refuse_another_key, routes, upsert, wait_for)
 from frozen import is_frozen  # cluster_lib has put its folder on the path
+from harness import check_same as same, skip, truth
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 IS_LONG = False
-three = None  # set by cluster.py
+three = None  # set by test_cluster.py
 
 
 def restart(peer, fault=None, env=None):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Peers of a catalog cluster as processes: start, ask, kill, compare. For cluster.py and
+"""Peers of a catalog cluster as processes: start, ask, kill, compare. For test_cluster.py and
 cluster_faults.py."""
 import http.client
 import json
@@ -8,64 +8,19 @@ import select
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
-import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-
-from ports import reserve_ports  # noqa: E402
+import paths  # noqa: F401
+from ports import reserve_ports
+from harness import DROVER, WaitedInVain, check_same as same, truth, until
 
 ADMIN, READER = "admin-0123456789abcdef", "reader-0123456789abcdef"
-DROVER = os.path.abspath(sys.argv[1])
 READY_SECONDS, AGREE_SECONDS = 60, 60
 
 
-class Counted:
-    """What was looked at so far, and how often it was not so."""
-    checks = failed = skipped = 0
-
-    @classmethod
-    def finish(cls):
-        """Prints the counts and returns the exit code."""
-        print(f"{cls.checks - cls.failed} passed, {cls.failed} failed, {cls.skipped} skipped")
-        return 1 if cls.failed or not cls.checks + cls.skipped else 0
-
-
-def skip(what, why):
-    Counted.skipped += 1
-    print(f"SKIP {what}: {why}", flush=True)
-
-
-def truth(what, is_true, more=""):
-    Counted.checks += 1
-    if "TIMES" in os.environ:
-        print(f"     {time.monotonic() % 1000:7.2f} {what}", flush=True)
-    if not is_true:
-        Counted.failed += 1
-        print(f"FAIL {what} {more}", flush=True)
-    return bool(is_true)
-
-
-def same(what, found, wanted):
-    return truth(what, found == wanted, f"(found {found!r}, not {wanted!r})")
-
-
-class WaitedInVain(Exception):
-    pass
-
-
 def wait_for(what, is_true, seconds=READY_SECONDS):
-    """Poll until it holds; what does not hold in time ends the case."""
-    limit = time.monotonic() + seconds
-    while True:
-        found = is_true()
-        if found:
-            return found
-        if time.monotonic() > limit:
-            raise WaitedInVain(f"{what}: not within {seconds} s")
-        time.sleep(0.02)
+    return until(is_true, seconds, pause=0.02, what=what)
 
 
 class Lost(Exception):

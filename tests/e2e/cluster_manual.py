@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of cluster.py that follow what the manual says: docs/promotion-rollback.md step by step, the
+"""Cases of test_cluster.py that follow what the manual says: docs/promotion-rollback.md step by step, the
 command line and gRPC."""
 import json
 import os
@@ -7,13 +7,14 @@ import re
 import shutil
 import subprocess
 
-from cluster_lib import (DROVER, READER, Cluster, Lost, count, is_custom, promote, reserve_ports, routes,
-                         same, skip, truth, upsert, values, wait_for)
+from cluster_lib import (READER, Cluster, Lost, count, is_custom, promote, reserve_ports, routes, upsert, values,
+                         wait_for)
+from harness import DROVER, check_same as same, run_command, skip, truth
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 MANUAL = os.path.join(HERE, "..", "..", "docs", "promotion-rollback.md")
 IS_LONG = False
-three = None  # set by cluster.py
+three = None  # set by test_cluster.py
 
 
 def run(peer, *words, token=None, timeout=30):
@@ -24,8 +25,7 @@ def run(peer, *words, token=None, timeout=30):
         env["DROVER_TOKEN"] = token
     else:
         args += ["--token-file", os.path.join(peer.cluster.top, "token")]
-    done = subprocess.run(args, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=timeout, check=False)
+    done = run_command(args, None, env=env, timeout=timeout)
     return done.returncode, done.stdout + done.stderr
 
 

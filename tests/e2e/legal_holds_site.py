@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A database with legal holds, for the cases of legal_holds_sql.py and legal_holds_meaning.py."""
+"""A database with legal holds, for the cases of test_legal_holds_sql.py and test_legal_holds_meaning.py."""
 import contextlib
 import json
 import os

@@ -3,36 +3,21 @@
 import contextlib
 import json
 import os
-import re
-import shutil
 import subprocess
-import sys
-import tempfile
-import time
-import traceback
 from pathlib import Path
 
-SUPPORT = Path(__file__).resolve().parents[1] / "support"
-sys.path.insert(0, str(SUPPORT))
-
-import mongo_tool  # noqa: E402
+import paths  # noqa: F401
+import mongo_tool
+from harness import (DROVER, SUPPORT, attempt, choose, finish, run_command, scratch_folder, skip_suite_if,
+                     start_command, until)
 
 SERVER_SCRIPT = SUPPORT / "mongo_server.sh"
 TENANT, STATUS = "acme", "alcatraz"
 WAIT_S = 300
 
 
-def same(found, expected):
-    assert found == expected, f"found {found!r}, expected {expected!r}"
-
-
 def wait_for(what, condition):
-    deadline = time.monotonic() + WAIT_S
-    pause = 0.02
-    while not condition():
-        assert time.monotonic() < deadline, f"gave up waiting for {what}"
-        time.sleep(pause)
-        pause = min(pause * 1.3, 0.5)
+    until(condition, WAIT_S, pause=0.5, what=what)
 
 
 class FailPoint:
@@ -105,11 +90,8 @@ class Drover:
     def command(self, *words):
         return [self.program, "--data", self.folder / "data", *words]
 
-    def run(self, *words, exit_code=0):
-        done = subprocess.run(self.command(*words), stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=WAIT_S, check=False)
-        assert done.returncode == exit_code, f"{words}: exit {done.returncode}\n{done.stdout}{done.stderr}"
-        return done
+    def run(self, *words, exit_code=0, **how):
+        return run_command(self.command(*words), exit_code, **how)
 
     def json(self, *words):
         return json.loads(self.run(*words, "--json").stdout)
@@ -136,8 +118,7 @@ class Drover:
 
     def start(self, *words):
         with open(self.folder / "output", "w") as output:
-            self.background = subprocess.Popen(self.command(*words), stdin=subprocess.DEVNULL, stdout=output,
-                                               stderr=output)
+            self.background = start_command(self.command(*words), stdout=output, stderr=output)
 
     def ending(self):
         return f"exit {self.background.returncode}: {(self.folder / 'output').read_text()}"
@@ -154,8 +135,7 @@ class Drover:
         """Waits until `explain --json` has these fields, and its sentences contain the name."""
         def is_explained():
             assert self.background.poll() is None, f"drover ended before explain named {name}: {self.ending()}"
-            done = subprocess.run(self.command("explain", "1", "--json"), capture_output=True, text=True, check=False)
-            answer = json.loads(done.stdout or "{}")
+            answer = json.loads(self.run("explain", "1", "--json", exit_code=None).stdout or "{}")
             return fields.items() <= answer.items() and any(name in line for line in answer["explanation"])
         wait_for(f"explain to name {name}", is_explained)
 
@@ -170,35 +150,22 @@ def started_cluster(folder, settings):
         subprocess.run([SERVER_SCRIPT, "stop", folder], check=True)
 
 
-def passes(name, case, cluster, drover):
-    try:
-        case(cluster, drover)
-        return True
-    except (AssertionError, RuntimeError, subprocess.TimeoutExpired):
-        print(f"FAIL {name}:\n{traceback.format_exc()}", flush=True)
-        return False
-    finally:
-        drover.kill()
+def with_drover(name, case, folder, *args):
+    """Runs one case, whose last argument is a Drover in this new folder."""
+    drover = Drover(DROVER, folder)
+    attempt(name, case, *args, drover)
+    drover.kill()
 
 
 def main(cases, prepare, **settings):
-    """Command line: [BUILD [PATTERN]]. `cases` maps names to functions of a Cluster and a Drover.
+    """`cases` maps names to functions of a Cluster and a Drover.
 
     prepare(cluster) runs once. `settings` are the DROVER_TEST_MONGODB_ variables of mongo_server.sh."""
-    build = sys.argv[1] if sys.argv[1:] else "build/test"
-    chosen = {name: case for name, case in cases.items() if re.search("".join(sys.argv[2:]), name)}
     os.environ.pop("DROVER_TEST_MONGODB_URI", None)
-    available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
-    if available.returncode != 0:
-        print(f"SKIP {Path(sys.argv[0]).stem}: {available.stdout.strip()}\n0 passed, 0 failed, {len(chosen)} skipped")
-        return 0
-    top = Path(tempfile.mkdtemp(prefix="drover-mongodb."))
-    try:
-        with started_cluster(top / "server", settings) as cluster:
-            prepare(cluster)
-            results = [passes(name, case, cluster, Drover(Path(build, "drover").resolve(), top / str(number)))
-                       for number, (name, case) in enumerate(chosen.items())]
-    finally:
-        shutil.rmtree(top, ignore_errors=True)
-    print(f"{sum(results)} passed, {results.count(False)} failed, 0 skipped")
-    return int(not results or not all(results))
+    available = run_command([SERVER_SCRIPT, "available"], code=None)
+    skip_suite_if(available.returncode and available.stdout.strip(), "MongoDB", len(choose(cases)))
+    with scratch_folder() as top, started_cluster(Path(top, "server"), settings) as cluster:
+        prepare(cluster)
+        for number, (name, case) in enumerate(choose(cases).items()):
+            with_drover(name, case, Path(top, str(number)), cluster)
+    return finish()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of sql_rollback.py in which an address leads to another server than at the plan."""
+"""Cases of test_sql_rollback.py in which an address leads to another server than at the plan."""
 import contextlib
 import json
 import pathlib
@@ -7,9 +7,9 @@ import re
 import shutil
 import subprocess
 
-from sql_site import BLOCKED, DROVER, KILLED, REFUSED, Site, running, until
-from sql_cases import SERVERS, case
+from sql_site import Site
 from tcp_proxy import TcpProxy
+from harness import BLOCKED, DROVER, KILLED, REFUSED, SERVERS, case, running, until
 
 
 @contextlib.contextmanager

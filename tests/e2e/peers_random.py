@@ -8,8 +8,9 @@ import shutil
 import subprocess
 import threading
 
-from cluster_lib import Asker, Cluster, Lost, promote, routes, same, upsert, values, wait_for
+from cluster_lib import Asker, Cluster, Lost, promote, routes, upsert, values, wait_for
 from peers_lib import HEAL_SECONDS, back_up, replace_folder, wait_healed
+from harness import check_same as same
 
 NAME = "random"
 FAULTS = ("kill", "empty", "old", "partition", "slow")

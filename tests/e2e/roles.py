@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests of remote.py: a role gets what src/care/access/marks.txt says. Every address is a port of the test."""
+"""Tests of test_remote.py: a role gets what src/care/access/marks.txt says. Every address is a port of the test."""
 import contextlib
 import json
 import pathlib
@@ -8,7 +8,8 @@ import socket
 import sqlite3
 import urllib.parse
 
-from client_lib import ask, reserve_port, wait_for
+from client_lib import reserve_port
+from harness import ask, wait_for
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ROLES = ("read", "read+holds", "read+rows", "operate", "operate+rows", "admin", "admin+rows+holds")

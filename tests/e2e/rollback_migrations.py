@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of sql_rollback.py: migrations that the names and types of columns do not show.
+"""Cases of test_sql_rollback.py: migrations that the names and types of columns do not show.
 
 Row 1 is purged. Row 2 has the same values and stays, so it is the twin."""
 import json
 
-from sql_site import BLOCKED
-from sql_cases import ALL, SERVERS, case
+import paths  # noqa: F401
+from harness import ALL, BLOCKED, SERVERS, case
 
 
 def migrate(db, table, columns, values, migration):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of rollback_twin.py: what triggers do during a purge or a mask is taken back, or listed."""
-from sql_cases import ALL, INNODB, SERVERS, case
+"""Cases of test_rollback_twin.py: what triggers do during a purge or a mask is taken back, or listed."""
+import paths  # noqa: F401
+from harness import ALL, INNODB, SERVERS, case
 
 OLD = "'2006-02-15 04:57:20'"
 

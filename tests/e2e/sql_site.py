@@ -1,29 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A database of any engine with drover on it, for the cases of sql_servers.py and sql_rollback.py."""
+"""A database of any engine with drover on it, for the cases of test_sql_servers.py and test_sql_rollback.py."""
 import contextlib
 import json
 import os
-import pathlib
 import shutil
 import subprocess
-import sys
-import time
 
-SUPPORT = pathlib.Path(__file__).resolve().parent.parent / "support"
-sys.path.insert(0, str(SUPPORT))
-from sql_cases import INNODB  # noqa: E402
-from sql_database import Database  # noqa: E402
+import paths  # noqa: F401
+from sql_database import Database
+from harness import INNODB, SUPPORT, run_drover
 
-DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 BINARY_LOG = ("--log-bin=binlog", "--server-id=1")
-REFUSED, INPUT, BLOCKED, NOT_FOUND, KILLED = 3, 4, 9, 11, -9
-
-
-def until(condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        assert time.monotonic() < deadline, "waited in vain"
-        time.sleep(0.1)
 
 
 class Site(Database):
@@ -60,9 +47,7 @@ class Site(Database):
         return sorted(self.sql(f"SELECT {columns} FROM {table} WHERE {where};").splitlines())
 
     def drover(self, *args, code=0, fault=""):
-        run = subprocess.run([DROVER, "--data", self.data, *args], env=dict(os.environ, DROVER_FAULT=fault),
-                             capture_output=True, text=True, timeout=300, check=False)
-        assert run.returncode == code, f"{args}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        run = run_drover(self.data, *args, code=code, fault=fault)
         return run.stdout + run.stderr
 
     def job(self, table, where, url=None):
@@ -101,15 +86,6 @@ class Site(Database):
             yield session.stdin.write
             session.communicate("COMMIT;\n")
         assert session.returncode == 0, "the application got an error"
-
-
-@contextlib.contextmanager
-def running(*command, env=None):
-    with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def open_site(kind, folder):

@@ -1,11 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of subject_sql.py: keys and identifiers that seem to lead to the person, and lead to somebody else."""
+"""Cases of test_subject_sql.py: keys and identifiers that seem to lead to the person, and lead to somebody else."""
 import json
 
-from sql_site import KILLED, REFUSED
-from sql_cases import ALL, case
-
-INPUT = 4
+import paths  # noqa: F401
+from harness import ALL, INPUT, KILLED, REFUSED, case
 
 
 @case("sqlite", long=("postgres",))

@@ -1,10 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of subject_sql.py: the independent search before the certificate."""
+"""Cases of test_subject_sql.py: the independent search before the certificate."""
 import json
 
-from sql_cases import ALL, case
-
-INPUT, BLOCKED, KILLED = 4, 9, -9
+import paths  # noqa: F401
+from harness import ALL, BLOCKED, INPUT, KILLED, case
 
 
 def found(facts):

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of subject_sql.py: an erasure takes few statements on the 142 tables of support/wide_site.py, and still notices
-what changes between its steps."""
+"""Cases of test_subject_sql.py: an erasure takes few statements on the 142 tables of support/wide_site.py, and still
+notices what changes between its steps."""
 import contextlib
 
+import paths  # noqa: F401
 import wide_site
-from sql_cases import case
-from sql_site import BLOCKED
 from tcp_proxy import TcpProxy
+from harness import BLOCKED, case
 
 LOGGING = {"postgres": ("ALTER ROLE drover SET log_statement = 'all';", "ALTER ROLE drover RESET log_statement;"),
            "mariadb": ("SET GLOBAL general_log_file = 'queries', general_log = 1;", "SET GLOBAL general_log = 0;")}

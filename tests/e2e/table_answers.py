@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of table_life.py: a front answers as a plain table would, or drover refuses what leads there."""
+"""Cases of test_table_life.py: a front answers as a plain table would, or drover refuses what leads there."""
 import concurrent.futures
 import contextlib
 import os
@@ -8,13 +8,12 @@ import subprocess
 import threading
 
 from table_apps import admin_url, start_gateway
-from table_lib import REFUSED, ROLLED_BACK, UNHEALTHY
 from table_live import ask
-from table_moves import must
 from table_standby import postgres_program
 from table_steps import YES, fails
 from sql_wire import SqlError
 import column_types
+from harness import REFUSED, ROLLED_BACK, UNHEALTHY, must, run_drover
 
 SERIAL = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT", "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT"}
 ROWS = {"postgres": "generate_series(1, %d) seq", "mariadb": "seq_1_to_%d"}
@@ -192,8 +191,7 @@ def a_person_accepts_what_differs(f):
         keyboard, terminal = os.openpty()
         with open(keyboard, "wb", 0) as keys, open(terminal) as stdin:
             keys.write(b"asked\n")
-            return subprocess.run([f.case.drover.program, "--data", f.case.drover.data, *args], stdin=stdin,
-                                  capture_output=True, text=True)
+            return run_drover(f.case.drover.data, *args, code=None, stdin=stdin)
     first = ask_at_terminal()
     options = [word for found in re.findall(r"(--accept) (\S+)", first.stderr) for word in found]
     must(first.returncode == REFUSED and "snapshots" in options, first.stderr)

@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases for table_life.py in which health, alerts and cleanup run at the same time as jobs, as they do from cron."""
+"""Cases of test_table_life.py: health, alerts and cleanup run at the same time as jobs, as they do from cron."""
 import contextlib
 import json
 import pathlib
 import signal
 
-from table_lib import DONE, UNHEALTHY
-from table_moves import must
 from table_steps import YES, dead
+from harness import DONE, UNHEALTHY, must
 
 IN_USE = 6
 # wording: MariaDB's

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of table_distribute.py with real applications: pgbench, sysbench and Django."""
+"""Cases of test_table_distribute.py with real applications: pgbench, sysbench and Django."""
 import concurrent.futures
 import os
 import re
@@ -9,9 +9,9 @@ import threading
 
 from table_distribute_site import PATIENT
 from table_lib import HERE
-from table_moves import must
 from table_standby import postgres_program
 from table_steps import YES, kill_at
+from harness import Skipped, must, run_command
 
 SYSBENCH_ROWS = 20000
 # oltp_write_only cannot tell a lost write, so this runs a transfer like pgbench's on sysbench's table.
@@ -27,14 +27,8 @@ end
 """
 
 
-class Missing(Exception):
-    """A program is not installed."""
-
-
 def run(*command, **options):
-    done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False, **options)
-    must(done.returncode == 0, f"{command[0]} failed: {done.stdout[-500:]}{done.stderr[-1500:]}")
-    return done.stdout
+    return run_command(command, timeout=None, **options).stdout
 
 
 def pgbench(site):
@@ -50,7 +44,7 @@ def pgbench(site):
 
 def sysbench(site):
     if not shutil.which("sysbench"):
-        raise Missing("install the package sysbench")
+        raise Skipped("install the package sysbench")
     command = ("sysbench", "--mysql-host=127.0.0.1", f"--mysql-port={site.server.port}", "--mysql-user=root",
                f"--mysql-password={site.server.password}", "--mysql-db=shop", "--mysql-ignore-errors=0")
     run(*command, "oltp_write_only", f"--table-size={SYSBENCH_ROWS}", "prepare")
@@ -92,7 +86,7 @@ def a_benchmark_keeps_its_balances(site):
 def django_keeps_working(site):
     driver = {"postgres": "psycopg2", "mariadb": "MySQLdb"}[site.kind]
     if subprocess.run(["/usr/bin/python3", "-c", f"import django, {driver}"], capture_output=True).returncode != 0:
-        raise Missing(f"install the packages python3-django and python3-{driver.lower()}")
+        raise Skipped(f"install the packages python3-django and python3-{driver.lower()}")
 
     def django(phase):
         run("/usr/bin/python3", HERE / "table_distribute_django.py", site.url("shop"), phase)

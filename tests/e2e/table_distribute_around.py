@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of table_distribute.py for what surrounds a table: privileges, replication, comments and options."""
+"""Cases of test_table_distribute.py for what surrounds a table: privileges, replication, comments and options."""
 import contextlib
-import json
 import os
 import pathlib
 import re
 import subprocess
-import urllib.request
 
-from table import Daemon
+from test_table import Daemon
 from table_apps import admin_url
 from table_distribute_site import PATIENT
-from table_lib import REFUSED
-from table_moves import must
 from table_steps import YES, kill_at
 from shard_nodes import Server
 from sql_wire import SqlError
+from harness import REFUSED, ask_json, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
@@ -245,10 +242,7 @@ def a_job_over_http_gets_the_warnings(site):
            "shards": 1, "accept": ["upserts", "locks"]}
     daemon = Daemon(site)
     try:
-        request = urllib.request.Request(daemon.url + "/operations", json.dumps(job).encode(),
-                                         {"Content-Type": "application/json"})
-        with urllib.request.urlopen(request, timeout=60) as answer:
-            warnings = str(json.load(answer)["warnings"])
+        warnings = str(ask_json(daemon.port, "/operations", job)["warnings"])
     finally:
         daemon.stop()
     must("--accept snapshots" in warnings and "--accept locks" not in warnings, warnings)

@@ -5,13 +5,12 @@ import os
 import random
 import tempfile
 import threading
-import time
 
 from table_apps import SPIDER, admin_url
 from table_lib import Drover
-from table_moves import must
 from table_steps import YES
 from shard_nodes import BOOKKEEPING, HELPERS, TABLES, Server
+from harness import must, until
 
 DATABASES = ("shop", "n1", "n2")
 # A loaded machine may need longer for a switch than the default allows.
@@ -82,10 +81,7 @@ class Site:
 
     @staticmethod
     def until(what, seconds=30, pause=0.02):
-        until = time.monotonic() + seconds
-        while not what():
-            must(time.monotonic() < until, f"waited {seconds} s in vain")
-            time.sleep(pause)
+        until(what, seconds, pause)
 
 
 class Writer(threading.Thread):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of table_life.py about looking after fronts."""
+"""Cases of test_table_life.py about looking after fronts."""
 import contextlib
 import os
 import re
@@ -8,11 +8,12 @@ import subprocess
 import sys
 
 from table_apps import admin_url, start_gateway
-from table_lib import HERE, REFUSED, ROLLED_BACK, UNHEALTHY
+from table_lib import HERE
 from table_live import ask
-from table_moves import layout, must
+from table_moves import layout
 from table_steps import YES
 from frozen import is_frozen  # table_lib has put its folder on the path
+from harness import REFUSED, ROLLED_BACK, UNHEALTHY, must
 
 NUMBERED = {"postgres": "id BIGSERIAL PRIMARY KEY, n INT DEFAULT 0",
             "mariadb": "id BIGINT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0"}

@@ -9,23 +9,17 @@ import re
 import shutil
 import sqlite3
 import subprocess
-import sys
 import tempfile
-import time
+
+import paths  # noqa: F401
+from shard_nodes import BOOKKEEPING, COLUMNS, Lost
+from shard_writers import Crowd, compare, shard_of
+from harness import BLOCKED, DONE, REFUSED, UNHEALTHY, Failed, run_command, start_command, until
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / "support")]
-from shard_nodes import BOOKKEEPING, COLUMNS, Lost  # noqa: E402
-from shard_writers import Crowd, compare, shard_of  # noqa: E402
-
 SECONDS_MAX = 600
-DONE, REFUSED, EARLY, BLOCKED, ROLLED_BACK, NOT_FOUND, UNHEALTHY = 0, 3, 8, 9, 10, 11, 13
 INPUT_OR_REFUSED = (3, 4)
 ENDED = ("done", "rolled back")
-
-
-class Failed(Exception):
-    pass
 
 
 def names(text, pattern):
@@ -46,9 +40,8 @@ class Drover:
         self.program, self.data = os.path.join(build, "drover"), data
 
     def start(self, *args, env=None):
-        return subprocess.Popen([self.program, "--data", self.data, *map(str, args)], stdin=subprocess.DEVNULL,
-                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                env=dict(os.environ, MONGOC_DISABLE_SHM="1", **(env or {})))
+        return start_command([self.program, "--data", self.data, *args], stderr=subprocess.STDOUT,
+                             variables={"MONGOC_DISABLE_SHM": "1", **(env or {})})
 
     @staticmethod
     def finish(process, seconds=SECONDS_MAX):
@@ -72,12 +65,8 @@ class Drover:
         return out
 
     def json(self, *args):
-        run = subprocess.run([self.program, "--data", self.data, "--json", *map(str, args)], stdin=subprocess.DEVNULL,
-                             capture_output=True, text=True, check=False, timeout=SECONDS_MAX,
-                             env=dict(os.environ, MONGOC_DISABLE_SHM="1"))
-        if run.returncode not in (DONE, UNHEALTHY):
-            raise Failed(f"exit {run.returncode}: drover {args}: {run.stdout[-300:]}{run.stderr[-300:]}")
-        return json.loads(run.stdout)
+        return json.loads(run_command([self.program, "--data", self.data, "--json", *args], (DONE, UNHEALTHY),
+                                      timeout=SECONDS_MAX, variables={"MONGOC_DISABLE_SHM": "1"}).stdout)
 
     def table(self, name):
         return self.json("table", "status", name)
@@ -245,11 +234,7 @@ class Case:
     # --- going on --------------------------------------------------------------------------------
 
     def until(self, what, seconds=30, pause=0.02):
-        until = time.monotonic() + seconds
-        while not what():
-            if time.monotonic() > until:
-                raise Failed(f"waited {seconds} s in vain")
-            time.sleep(pause)
+        until(what, seconds, pause)
 
     def settle(self, op, tries=12, is_patient=False):
         """Go on until the operation has ended, as a person or a supervisor would. `is_patient`: None

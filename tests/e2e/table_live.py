@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Live scenarios for table_life.py: two applications work while nodes join, leave, die and come back, and while
+"""Live scenarios for test_table_life.py: two applications work while nodes join, leave, die and come back, and while
 columns are added."""
 import contextlib
 import os
 import time
 
-from table import Daemon
+from test_table import Daemon
 from table_apps import Application, admin_url, client, drover_table, latencies, put, start_gateway
-from table_lib import INPUT_OR_REFUSED, REFUSED, ROLLED_BACK
-from table_moves import holds, layout, must
+from table_lib import INPUT_OR_REFUSED
+from table_moves import holds, layout
 from table_standby import Pair
-from table_steps import ADD_AGE, IS_LONG, YES, dead, fails, kill_at, leave_held
+from table_steps import ADD_AGE, YES, dead, fails, kill_at, leave_held
+from harness import IS_LONG, REFUSED, ROLLED_BACK, must
 
 DROP_AGE = (*ADD_AGE[:3], "--do", ADD_AGE[6], "--undo", ADD_AGE[4], "--on-fronts", "first", *YES)
 FAILOVER = ("table", "node", "failover", Pair.name, *YES)

@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of table_manticore.py about recovery, dead nodes, changes of the schema and ownership."""
+"""The cases of test_table_manticore.py about recovery, dead nodes, changes of the schema and ownership."""
 import contextlib
 import itertools
 import shutil
 from functools import partial
 
-from table_manticore_lib import must
+from table_lib import Drover, names
 import operations
 import program
 import stores
 from manticore_nodes import TROUBLE
-from table_lib import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, Drover, names
+from harness import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, must
 
 YES = ("--yes", "--quiet")
 LONG = {"power loss rf 3", "node down rf 3", "exec rf 1", "node down in a hold rf 2", "power loss in a hold",

@@ -5,23 +5,16 @@ import json
 import os
 import pathlib
 import shutil
-import sys
 import tempfile
 import time
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
-sys.path.append(str(HERE.parent / "released"))
-from manticore_nodes import TROUBLE, Crowd, Nodes, Reader, audit_node, audit_rows  # noqa: E402
-from table_lib import BLOCKED, DONE, ENDED, Drover, Failed  # noqa: E402
+from table_lib import ENDED, Drover
+from manticore_nodes import TROUBLE, Crowd, Nodes, Reader, audit_node, audit_rows
+from harness import BLOCKED, DONE, Failed, must, until
 
+HERE = pathlib.Path(__file__).resolve().parent
 COLUMNS = "id bigint, v string"
 HEAL_S = 30  # for clusters to notice what came back
-
-
-def must(truth, what):
-    if not truth:
-        raise Failed(what)
 
 
 class Case:
@@ -156,11 +149,7 @@ class Case:
 
     @staticmethod
     def until(what, seconds=90):
-        until = time.monotonic() + seconds
-        while not what():
-            if time.monotonic() > until:
-                raise Failed(f"waited {seconds} s in vain")
-            time.sleep(0.02)
+        until(what, seconds, pause=0.02)
 
     def node_is(self, state, number):
         self.drover.must("table", "node", state, self.node(number).name, "--yes", "--quiet")
@@ -199,4 +188,4 @@ class Case:
         raise Failed(f"operation {op} does not end: {trail[-3:]}")
 
 
-__all__ = ["COLUMNS", "TROUBLE", "Case", "Nodes", "must"]
+__all__ = ["COLUMNS", "TROUBLE", "Case", "Nodes"]

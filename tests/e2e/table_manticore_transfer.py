@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of table_manticore.py about how shards enter clusters: locks, ports, and writes that are on their way."""
+"""Cases of test_table_manticore.py about how shards enter clusters: locks, ports, and writes that are on their way."""
 import re
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from table_manticore_lib import TROUBLE, must
-from table_lib import DONE, REFUSED, ROLLED_BACK, names
+from table_manticore_lib import TROUBLE
+from table_lib import names
+from harness import DONE, REFUSED, ROLLED_BACK, must
 
 NO_LOCK = ("--fence-ms", 10)
 LOOKS = 40  # questions to a node that show that drover is waiting there

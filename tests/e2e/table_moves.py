@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of table.py that move shards while writers write."""
-from table_lib import DONE, EARLY, REFUSED, ROLLED_BACK, Failed
+"""The cases of test_table.py that move shards while writers write."""
+import paths  # noqa: F401
+from harness import DONE, EARLY, REFUSED, ROLLED_BACK, must
 
 # The copy of one shard takes more than half a minute.
 SLOW = ("--rate", "10", "--batch-max", "10")
@@ -22,11 +23,6 @@ def layout(case):
 def holds(case, number):
     name = case.nodes.all[number - 1].name
     return sum(name in holders for holders in layout(case))
-
-
-def must(truth, what):
-    if not truth:
-        raise Failed(what)
 
 
 # --- changes of nodes ------------------------------------------------------------------------

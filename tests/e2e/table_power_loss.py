@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A primary behind a front goes silent and closes no connection, as when its host loses power. table_life.py runs
+"""A primary behind a front goes silent and closes no connection, as when its host loses power. test_table_life.py runs
 this: table_power_loss.py BUILD ENGINE. Needs root, because it drops packets in a network namespace of its own."""
 import contextlib
 import ctypes
 import os
 import subprocess
 import sys
-import tempfile
 
 from table_apps import SPIDER, Application, Server, admin_url
 from table_lib import Case
 from table_live import FAILOVER, acknowledged, ask, let_work
-from table_moves import must
 from table_standby import Pair
 from shard_nodes import Nodes
+from harness import must, scratch_folder
 
 CLONE_NEWNET = 0x40000000
 PATIENCE_SECONDS = 600
@@ -55,8 +54,7 @@ def main(build, kind):
     must(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "a network namespace needs root")
     ip("link set lo up", "address add 127.0.0.2/8 dev lo", "rule add pref 100 lookup local", "rule del pref 0")
     with contextlib.ExitStack() as stack:
-        top = stack.enter_context(tempfile.TemporaryDirectory(prefix="drover-table."))
-        os.chmod(top, 0o755)
+        top = stack.enter_context(scratch_folder())
         nodes = Nodes(kind, top)
         stack.callback(nodes.stop)
         lose_power(Case(build, nodes, top), top, stack)

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Steps that table_life.py and table_live.py share."""
+"""Steps that test_table_life.py and table_live.py share."""
 import contextlib
-import sys
 
-from table_lib import Failed
-from table_moves import must
+import paths  # noqa: F401
+from harness import Failed, must
 
-IS_LONG = "--long" in sys.argv
 YES = ("--yes", "--quiet")
 ADD_AGE = ("table", "exec", "users", "--do", "ALTER TABLE {shard} ADD COLUMN age INT DEFAULT 7",
            "--undo", "ALTER TABLE {shard} DROP COLUMN age", *YES)

@@ -87,5 +87,5 @@ expect 0 "verify is content again" -- "$drover" archive verify 1
 expect 0 "the quarantined step is put back" -- "$drover" quarantine retry 1
 "$drover" --quiet rollback 1 --yes >/dev/null 2>&1
 same "after which every row is back" "$(sums '%')" "$before"
-truth "text that is not UTF-8, in every option and argument" python3 "$(dirname "$0")/bad_text.py" "$drover"
+truth "text that is not UTF-8, in every option and argument" python3 "$(dirname "$0")/bad_text.py" "$build"
 finish

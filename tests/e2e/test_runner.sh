@@ -85,7 +85,7 @@ expect 0 "the slices cover the long tests" -- env -C "$here/../.." PYTHONPATH=te
 import slices, suite
 names = [task.name for task in suite.choose_tasks("soak", bool) if task.is_test]
 assert set(map(slices.find, names)) == set(slices.SLICES)
-assert all(f"asan e2e {script.stem}" in names for script in suite.Path("tests/e2e").glob("test_*.sh"))
+assert all(f"asan e2e {script.stem}" in names for script in suite.Path("tests/e2e").glob("test_*.[ps][yh]"))
 assert all(f"asan {script.stem}".replace("_", " ") in names for script in suite.Path("tests/crash").glob("crash*.py"))'
 
 ports=$(for _ in 1 2 3 4; do "$support/ports.py" 5 & done; wait)

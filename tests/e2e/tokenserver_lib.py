@@ -1,21 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the cases of test_tokenserver.sh share. Importing it starts the database and the nodes."""
+"""What the cases of test_tokenserver.py share. Importing it starts the database and the nodes."""
+import contextlib
 import json
-import os
 import re
 import subprocess
 import sys
-import time
-import traceback
+from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from tokenserver_world import SECRET, World, clean_environment  # noqa: E402
+import paths  # noqa: F401
+import harness
+from tokenserver_world import SECRET, World, clean_environment
+from harness import (DROVER, IS_LONG, NAMES, WaitedInVain, attempt, choose, finish, installed, outcomes, read_aside,
+                     start_aside, start_command, until)
 
-DROVER, KIND = sys.argv[1:3]
+if not NAMES:  # each kind of database gets a process of its own
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(read_aside, map(start_aside, installed(["mariadb", "postgres", *["mysql"] * IS_LONG]))))
+    sys.exit(finish())
+
+KIND = NAMES[0]
 NODES = 10
-DONE, FAILED, USAGE, INPUT, STORE, INTERRUPTED = 0, 1, 2, 4, 5, 130
+FAILED = 1
 END_SECONDS_MAX = 200
-passed = failed = 0
 w = World(KIND, NODES)
 
 
@@ -42,12 +48,7 @@ class Ended:
 
 
 def truth(what, is_true, more=""):
-    global passed, failed
-    if is_true:
-        passed += 1
-    else:
-        failed += 1
-        print(f"FAIL {KIND}: {what} {more}")
+    return harness.truth(f"{KIND}: {what}", is_true, more)
 
 
 def same(what, found, wanted):
@@ -61,9 +62,7 @@ def begin(*args, env=None, secret=SECRET, url=None):
         full["DROVER_SECRET"] = secret
     if url is not False:
         full["SYNC_TOKENSERVER__DATABASE_URL"] = url or w.db.url
-    full.update(env or {})
-    return subprocess.Popen([DROVER, "tokenserver", "purge", *map(str, args)], env=full, text=True,
-                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    return start_command([DROVER, "tokenserver", "purge", *args], full, env)
 
 
 def end(process, read_before=""):
@@ -85,39 +84,27 @@ def once(*args, **how):
 
 
 def wait_for(what, is_true, seconds=60):
-    limit = time.monotonic() + seconds
-    while not is_true():
-        if time.monotonic() > limit:
-            truth(what, False, "(waited in vain)")
-            return False
-        time.sleep(0.02)
-    return True
+    try:
+        return bool(until(is_true, seconds, pause=0.02))
+    except WaitedInVain:
+        return truth(what, False, "(waited in vain)")
+
+
+def run_case(name, case):
+    w.clear()
+    case()
+    truth("neighbours are untouched", w.neighbours_are_safe())
+    truth("every request was signed rightly", "wrong_secret" in name or not any(
+        w.nodes.report(i)["refusals"] for i in range(NODES)))
+    truth("no nonce came twice", not any(w.nodes.report(i)["is_nonce_repeated"] for i in range(NODES)))
 
 
 def main(names):
-    global failed
-    only = sys.argv[3] if len(sys.argv) > 3 else ""
-    try:
-        for name, case in names.items():
-            if not name.startswith("case_") or only not in name:
-                continue
-            before, begun = failed, time.monotonic()
-            try:
-                w.clear()
-                case()
-                truth("neighbours are untouched", w.neighbours_are_safe())
-                truth("every request was signed rightly", "wrong_secret" in name or not any(
-                    w.nodes.report(i)["refusals"] for i in range(NODES)))
-                truth("no nonce came twice", not any(
-                    w.nodes.report(i)["is_nonce_repeated"] for i in range(NODES)))
-            except Exception:  # a case that breaks is one that failed, and the others go on
-                failed += 1
-                traceback.print_exc(file=sys.stdout)
-            if failed != before:
-                print(f"     {KIND}: in {name}")
-            if os.environ.get("TIMES"):
-                print(f"     {KIND}: {time.monotonic() - begun:5.1f} s {name}")
-    finally:
-        w.close()
-    print(f"{KIND}: {passed} passed, {failed} failed")
-    return 1 if failed or not passed else 0
+    with contextlib.closing(w):
+        for name, case in choose(names, NAMES[1:]).items():
+            if name.startswith("case_"):
+                before = outcomes["failed"]
+                attempt(f"{KIND}: {name}", run_case, name, case, is_counted=False)
+                if outcomes["failed"] != before:
+                    print(f"     {KIND}: in {name}")
+    return finish()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of tokenserver.py for an existing deployment: its environment, Spanner, several purgers."""
+"""Cases of test_tokenserver.py for an existing deployment: its environment, Spanner, several purgers."""
 import pathlib
 import re
 import signal
@@ -7,9 +7,10 @@ import ssl
 import subprocess
 import threading
 
-from tokenserver_lib import DONE, INPUT, INTERRUPTED, KIND, USAGE, begin, end, once, same, truth, w, wait_for
+from tokenserver_lib import KIND, begin, end, once, same, truth, w, wait_for
 import storage_node
 from tokenserver_world import DAY_S, SECRET
+from harness import DONE, INPUT, INTERRUPTED, USAGE
 
 SPANNER = {"SYNC_TOKENSERVER__SPANNER_NODE_ID": "1"}
 RETIRED = 2**63 - 1

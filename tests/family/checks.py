@@ -1,22 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands and checks that the cases share."""
-import time
+from harness import same
 
 LEFT = ["--table", "users", "--where", "has_left = 1", "--with-children"]
 GO_ON = ["run", "1", "--yes"]
 ROLLBACK = ["rollback", "1", "--yes"]
-KILLED, USAGE, REFUSED, INPUT, DENIED, EARLY, BLOCKED, NOT_FOUND = -9, 2, 3, 4, 5, 8, 9, 11
-
-
-def same(found, wanted):
-    assert found == wanted, f"found {str(found)[:700]}\nwanted {str(wanted)[:700]}"
-
-
-def wait_for(condition):
-    limit = time.monotonic() + 200
-    while not condition():
-        assert time.monotonic() < limit
-        time.sleep(0.05)
+DENIED = 5
 
 
 def check_purged(site, schema):

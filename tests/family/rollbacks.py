@@ -1,20 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases for rollbacks after changes, damage and failovers, and for what the plan promises. cases.py runs them."""
+"""Cases of test_sql_family.py: rollbacks after changes, damage and failovers, and what the plan promises."""
 import contextlib
 import json
 import pathlib
 import sqlite3
-import sys
 from collections import Counter
 
-from checks import BLOCKED, GO_ON, KILLED, LEFT, REFUSED, ROLLBACK, check_restored, roll_back, same
-from shop import Backup, create_shop
-from sql_cases import ALL, INNODB, SERVERS, case
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "released"))
-import operations  # noqa: E402
-import program  # noqa: E402
-import stores  # noqa: E402
+from checks import GO_ON, LEFT, ROLLBACK, check_restored, roll_back
+from family_shop import Backup, create_shop
+import operations
+import program
+import stores
+from harness import ALL, BLOCKED, INNODB, KILLED, REFUSED, SERVERS, case, same
 
 
 def causes(site):

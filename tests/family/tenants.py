@@ -3,8 +3,8 @@
 import json
 import os
 
-from checks import GO_ON, KILLED, LEFT, REFUSED, ROLLBACK, roll_back, same
-from sql_cases import ALL, INNODB, case
+from checks import GO_ON, LEFT, ROLLBACK, roll_back
+from harness import ALL, INNODB, KILLED, REFUSED, case, same
 
 
 def drop(site, *options, **more):

@@ -1,15 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The servers of nights.py, and the places in them that its application adds items to, touches and lists."""
+"""The servers of test_nights.py, and the places in them that its application adds items to, touches and lists."""
 import collections
-import pathlib
-import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
-
-import sql_database  # noqa: E402
-from mongo_bson import Date  # noqa: E402
-from mongo_set import ReplicaSet, find_mongod  # noqa: E402
-from stores import Redis, literal  # noqa: E402
+import sql_database
+from mongo_bson import Date
+from mongo_set import ReplicaSet, find_mongod
+from week_stores import Redis, literal
 
 Item = collections.namedtuple("Item", "at id owner")  # the newer is the greater
 

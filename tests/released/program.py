@@ -1,22 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs drover in a working folder, as a command or as a daemon."""
 import contextlib
-import http.client
 import json
 import os
 import pathlib
-import subprocess
 import tempfile
-import time
+
+from harness import ask, run_command, running, until
 
 HERE = pathlib.Path(__file__).resolve().parent
 LIMIT_S = 180
 FOREIGN_VARIABLES = ("DROVER_", "SYNC_", "PYTHON_LOG", "AWS_", "QDRANT_")
 FOLDER_BYTES = 120  # All working folders have paths of this length, so one can replace another in a binary file.
-
-
-class Skipped(Exception):
-    """A server that the case needs is not installed."""
 
 
 def same(what, found, expected):
@@ -40,27 +35,13 @@ def same_or_more(what, found, expected):
 
 
 def wait_for(what, condition):
-    """Returns the first true result of `condition`. A server that does not listen yet is asked again."""
-    deadline = time.monotonic() + LIMIT_S
-    while time.monotonic() < deadline:
-        with contextlib.suppress(ConnectionError):
-            if result := condition():
-                return result
-        time.sleep(0.03)
-    raise AssertionError(f"timed out waiting for {what}")
+    """A server that does not listen yet is asked again."""
+    return until(condition, LIMIT_S, pause=0.03, what=what, ignoring=ConnectionError)
 
 
 def request(port, method, path, body=None, token=None, tls=None):
-    """Returns the status and the text of the reply, or the data of a stream's first event."""
-    headers = {"Content-Type": "application/json", **({"Authorization": f"Bearer {token}"} if token else {})}
-    connection = (http.client.HTTPSConnection("127.0.0.1", port, timeout=LIMIT_S, context=tls) if tls
-                  else http.client.HTTPConnection("127.0.0.1", port, timeout=LIMIT_S))
-    with contextlib.closing(connection):
-        connection.request(method, path, None if body is None else json.dumps(body), headers)
-        reply = connection.getresponse()
-        if reply.headers.get_content_type() == "text/event-stream":
-            return reply.status, next(line for line in reply if line.startswith(b"data:"))[5:].decode()
-        return reply.status, reply.read().decode()
+    return ask(port, method, path, None if body is None else json.dumps(body),
+               {"Authorization": f"Bearer {token}"} if token else {}, tls)
 
 
 class Drover:
@@ -80,10 +61,7 @@ class Drover:
 
     def run(self, *words, code=0, mentions="", **env):
         """Checks the exit code, and that the output has the name or value `mentions`. Returns standard output."""
-        done = subprocess.run([self.program, *map(str, words)], cwd=self.folder, env=self.env | env, text=True,
-                              stdin=subprocess.DEVNULL, capture_output=True, timeout=LIMIT_S, check=False)
-        assert done.returncode == code, \
-            f"drover {words}: exit {done.returncode}, expected {code}\n{done.stdout[-600:]}{done.stderr[-900:]}"
+        done = run_command([self.program, *words], code, cwd=self.folder, env=self.env | env)
         assert mentions in done.stdout + done.stderr, f"drover {words} does not mention {mentions}"
         return done.stdout
 
@@ -106,13 +84,9 @@ class Drover:
     @contextlib.contextmanager
     def background(self, *words, **env):
         """The process is killed at the end of the block."""
-        with open(self.folder / "drover.log", "w") as log, subprocess.Popen(
-                [self.program, *map(str, words)], cwd=self.folder, env=self.env | env,
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log) as process:
-            try:
-                yield process
-            finally:
-                process.kill()
+        with open(self.folder / "drover.log", "w") as log, running(
+                self.program, *words, cwd=self.folder, env=self.env | env, stdout=log, stderr=log) as process:
+            yield process
 
     @contextlib.contextmanager
     def serve(self, port, *words):

@@ -16,12 +16,9 @@ import json
 import os
 import pathlib
 import sys
-import tempfile
-import traceback
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "support"))
-
 import cases  # noqa: E402
 import catalog  # noqa: E402
 import fronts  # noqa: E402
@@ -32,7 +29,8 @@ import snapshot  # noqa: E402
 import standing  # noqa: E402
 import stores  # noqa: E402
 import surface  # noqa: E402
-from program import HERE, Drover, Skipped, same  # noqa: E402
+from program import HERE, Drover, same  # noqa: E402
+from harness import Skipped, attempt, finish, outcomes, scratch_folder, skip  # noqa: E402
 
 GROUPS_AT_ONCE = 4
 OPENAPI = HERE.parent.parent / "docs/openapi.json"
@@ -72,41 +70,26 @@ def all_cases(mode, is_short):
     return {name: function for name, function in found.items() if name not in left_out}
 
 
-def attempt(name, function, *args):
-    try:
-        function(*args, name)
-        return "passed"
-    except Skipped as reason:
-        print(f"SKIP released {name}: {reason}", flush=True)
-        return "skipped"
-    except Exception as error:
-        print(f"FAIL {name}: {error if isinstance(error, AssertionError) else traceback.format_exc()}", flush=True)
-        return "failed"
-
-
 def run_group(program, top, chosen, group):
     members = {name: function for name, function in chosen.items() if f"/{group}-" in name}
     if not members:
-        return []
+        return
     try:
         store = GROUPS[group](top)
     except Skipped as reason:
-        print("".join(f"SKIP released {name}: {reason}\n" for name in members), end="", flush=True)
-        return ["skipped"] * len(members)
+        for name in members:
+            skip(name, reason)
+        return
     with contextlib.closing(store):
-        return [attempt(name, function, functools.partial(Drover, program, top), store)
-                for name, function in members.items()]
+        for name, function in members.items():
+            attempt(name, function, functools.partial(Drover, program, top), store, name)
 
 
-def main():
-    if len(sys.argv) < 3 or sys.argv[1] not in ("check", "migrate", "record"):
-        sys.exit(__doc__)
-    mode, program, words = sys.argv[1], os.path.abspath(sys.argv[2]), sys.argv[3:]
+def main(mode, program, words):
     prefixes = tuple(word for word in words if word != "--long") or ""
     chosen = {name: function for name, function in all_cases(mode, not words).items()
               if name.startswith(prefixes) or name.split("/")[1].startswith(prefixes)}
-    with tempfile.TemporaryDirectory() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
-        os.chmod(top, 0o755)  # SQL servers may run as another user.
+    with scratch_folder() as top, concurrent.futures.ThreadPoolExecutor(GROUPS_AT_ONCE) as pool:
         if mode == "record":
             version = Drover(program, top).json("version")["version"]
             releases = {name.split("/")[0] for name in chosen}
@@ -114,11 +97,12 @@ def main():
         http_stores.Qdrant.program = program
         shared.servers.top, shared.servers.is_migrating = pathlib.Path(top), mode == "migrate"
         with shared.servers:
-            results = sum(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS), [])
-    same("cases that ran", len(results), len(chosen))
-    print(", ".join(f"{results.count(result)} {result}" for result in ("passed", "failed", "skipped")))
-    return 0 if results and "failed" not in results else 1
+            list(pool.map(functools.partial(run_group, program, pathlib.Path(top), chosen), GROUPS))
+    same("cases that ran", outcomes.total(), len(chosen))
+    return finish()
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    if len(sys.argv) < 3 or sys.argv[1] not in ("check", "migrate", "record"):
+        sys.exit(__doc__)
+    sys.exit(main(sys.argv[1], os.path.abspath(sys.argv[2]), sys.argv[3:]))

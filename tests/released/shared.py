@@ -14,10 +14,10 @@ from xml.etree import ElementTree
 
 import s3_client
 import snapshot
-from program import HERE, LIMIT_S, Skipped, same
+from program import LIMIT_S, same
 from sql_database import Database
+from harness import Skipped
 
-S3_SERVER = HERE.parent / "support/s3_server.sh"
 # The places of a recording, and what each has besides a plain data folder.
 PLACES = {"": (), "encrypted": ("key",), "bucket": ("bucket",), "state": ("state", "bucket"),
           "sealed": ("state", "bucket", "key")}
@@ -45,12 +45,9 @@ class Servers(contextlib.ExitStack):
         """Returns the variables that lead to the server."""
         with self.locks["s3"]:
             if not self.s3_env:
-                found = subprocess.run([S3_SERVER, "available"], text=True, stdout=subprocess.PIPE, check=False)
-                if found.returncode != 0:
-                    raise Skipped(found.stdout.strip())
-                self.callback(subprocess.run, [S3_SERVER, "stop", self.top / "s3"], check=False)
-                lines = subprocess.check_output([S3_SERVER, "start", self.top / "s3", "drover", "uploads"], text=True)
-                self.s3_env = dict(line.split("=", 1) for line in lines.split())
+                if reason := s3_client.why_no_bucket():
+                    raise Skipped(reason)
+                self.s3_env = self.enter_context(s3_client.s3_server(self.top / "s3", "drover", "uploads"))
                 os.environ.update(self.s3_env)  # for s3_client
         return self.s3_env
 

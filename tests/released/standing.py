@@ -8,9 +8,9 @@ import operations
 import shared
 import snapshot
 from program import same, same_or_more
+from harness import REFUSED
 
 NAMES = {"0.3.0": ("sqlite-standing", "sqlite-standing-sealed")}
-REFUSED = 3
 STORE = "sqlite:app.db"
 FROM_DATA_FOLDER = "sqlite:../app.db"
 MAP = {"identities": ["name"], "stores": {"app": FROM_DATA_FOLDER},

@@ -18,8 +18,9 @@ import sql_database
 import sql_wire
 from mongo_bson import Date, ejson, from_ejson
 from ports import reserve_ports
-from program import LIMIT_S, Skipped, wait_for
+from program import LIMIT_S, wait_for
 from snapshot import facts_of, load_sqlite
+from harness import Skipped
 
 manticore_nodes.START_S = LIMIT_S
 

@@ -2,6 +2,7 @@
 """Daemons on one state, with real servers for the state, the bucket and the purged tables. For tests and benchmarks.
 
 Every machine has a data folder of its own, and reaches state and bucket through gates that can be closed."""
+import contextlib
 import json
 import os
 import pathlib
@@ -9,27 +10,14 @@ import shutil
 import signal
 import subprocess
 import threading
-import time
 import urllib.parse
 
 from sql_database import Database
 from tcp_proxy import TcpProxy
+from s3_client import s3_server
+from harness import run_command, until
 
 HERE = pathlib.Path(__file__).resolve().parent
-
-
-def until(condition, seconds=180):
-    """Returns the first true value."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        assert time.monotonic() < deadline, "waited in vain"
-        time.sleep(0.1)
-    return value
-
-
-def why_no_bucket():
-    return subprocess.run([HERE / "s3_server.sh", "available"], capture_output=True, text=True,
-                          check=False).stdout.strip()
 
 
 class Gate(TcpProxy):
@@ -72,10 +60,7 @@ class Machine:
         self.process = None
 
     def drover(self, *args, code=0):
-        run = subprocess.run([self.site.program, "--json", *map(str, args)], env=self.env, capture_output=True,
-                             text=True, timeout=300, check=False)
-        assert run.returncode == code, f"{args}: exit {run.returncode}\n{run.stdout}{run.stderr}"
-        return json.loads(run.stdout or "null")
+        return json.loads(run_command([self.site.program, "--json", *args], code, env=self.env).stdout or "null")
 
     def start(self, *args):
         """Returns once it has joined."""
@@ -117,12 +102,11 @@ class Site:
         self.shop = Database(shop_kind, str(self.root / "shop"))
         self.shop_gate = Gate(self.shop.port)
         self.stores = {"shop": url_at(self.shop, self.shop_gate.port, has_password=False) + "?sslmode=disable"}
-        lines = subprocess.check_output([HERE / "s3_server.sh", "start", self.root / "s3"], text=True).split()
-        self.aws = dict(line.split("=", 1) for line in lines)
+        self.stack = contextlib.ExitStack()
+        self.aws = self.stack.enter_context(s3_server(self.root / "s3"))
         self.bucket_port = urllib.parse.urlsplit(self.aws["AWS_ENDPOINT_URL"]).port
         self.key = self.root / "key"
-        subprocess.run([program, "--data", self.root / "keys", "key", "create", self.key], check=True,
-                       capture_output=True)
+        run_command([program, "--data", self.root / "keys", "key", "create", self.key])
         self.machines, self.rounds, self.folder, self.link = [], 0, self.root, None
 
     def remove_machines(self):
@@ -145,7 +129,7 @@ class Site:
 
     def close(self):
         self.remove_machines()
-        subprocess.run([HERE / "s3_server.sh", "stop", self.root / "s3"], check=False)
+        self.stack.close()
         self.state.stop()
         self.shop.stop()
 

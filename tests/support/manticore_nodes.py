@@ -15,6 +15,7 @@ import time
 from manticore_sql import route
 from manticore_wire import Client, Gone, SqlError, ask_peer
 from ports import reserve_port
+from harness import must, wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
 TROUBLE = (SqlError, Gone, OSError)
@@ -47,11 +48,8 @@ class Node:
                      "--sql", self.sql, "--binary", self.binary, *self.options,
                      "--data-dir", self.folder, "--no-sync", "--watch", str(os.getpid())],
                     stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-            until = time.monotonic() + START_S
-            while not self.answers():
-                if time.monotonic() > until or self.process.poll() is not None:
-                    raise RuntimeError(f"{self.name} does not start; see {self.folder}.log")
-                time.sleep(0.02)
+            wait_for(self.name, lambda: self.process.poll() is not None or self.answers(), START_S, pause=0.02)
+            must(self.process.poll() is None, f"{self.name} does not start; see {self.folder}.log")
             return self
 
     def answers(self):

@@ -2,11 +2,11 @@
 """A MongoDB replica set on loopback, whose members can be killed and started again."""
 import contextlib
 import subprocess
-import time
 from pathlib import Path
 
 from mongo_client import Client
 from ports import reserve_port
+from harness import wait_for
 
 WAIT_S = 300
 
@@ -44,8 +44,7 @@ class ReplicaSet:
 
     def find(self, is_wanted, ports):
         """A connection to the first of these members whose greeting is wanted, with its `port`."""
-        deadline = time.monotonic() + WAIT_S
-        while time.monotonic() < deadline:
+        def look():
             for port in ports:
                 with contextlib.suppress(OSError, EOFError, RuntimeError):
                     client = Client(port, timeout=WAIT_S)
@@ -53,8 +52,7 @@ class ReplicaSet:
                     if is_wanted(client.admin(isMaster=1)):
                         return client
                     client.close()
-            time.sleep(0.1)
-        raise RuntimeError("no member of the replica set is ready")
+        return wait_for("a member of the replica set", look, WAIT_S)
 
     def primary(self):
         return self.find(lambda hello: hello["ismaster"], self.ports)

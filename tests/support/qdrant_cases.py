@@ -1,28 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs cases against a Qdrant: three real peers if `qdrant` is on PATH. The program's arguments are BUILD [NAME...]"""
+import contextlib
 import json
-import os
-import subprocess
-import sys
-import tempfile
-import traceback
 
+import qdrant_server
 from qdrant_standin import Qdrant
+from harness import DROVER, is_chosen, run_drover, run_each, scratch_folder, skip
 
-DROVER = os.path.join(os.path.abspath(sys.argv[1]), "drover")
 KEY = "s3cret-key"
-INPUT, REFUSED, NO_ACCESS, PAUSED, BLOCKED, NOT_FOUND, KILLED = 4, 3, 5, 8, 9, 11, -9
+NO_ACCESS, PAUSED = 5, 8
 PLAIN = {"vectors": {"size": 4, "distance": "Dot"}}
 cases = []
-
-
-def case(function):
-    cases.append(function)
+case = cases.append
 
 
 def real_case(function):
-    function.needs_real = True
-    cases.append(function)
+    if qdrant_server.is_available():
+        cases.append(function)
+    elif is_chosen(function.__name__):
+        skip(function.__name__, "qdrant is not on PATH")
 
 
 def make_points(count, first=0):
@@ -62,9 +58,7 @@ class Site:
         return self.server.points(name or self.name)
 
     def drover(self, *words, code=0, **variables):
-        run = subprocess.run([DROVER, "--data", self.data, *words], capture_output=True, text=True, timeout=300,
-                             env={**os.environ, "QDRANT_API_KEY": KEY, **variables})
-        assert run.returncode == code, f"{words}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        run = run_drover(self.data, *words, code=code, variables={"QDRANT_API_KEY": KEY, **variables})
         assert KEY not in run.stdout + run.stderr
         return run
 
@@ -84,21 +78,5 @@ class Site:
 
 
 def main(site_class):
-    counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
-    with tempfile.TemporaryDirectory() as folder, Qdrant(DROVER, folder + "/server", peers=3, api_key=KEY) as server:
-        for function in cases:
-            name = function.__name__
-            if not any(word in name for word in sys.argv[2:] or [""]):
-                continue
-            if hasattr(function, "needs_real") and not server.cluster:
-                print(f"SKIP {name}: qdrant is not on PATH")
-                counts["skipped"] += 1
-                continue
-            try:
-                function(site_class(server, folder, name))
-                counts["passed"] += 1
-            except Exception:
-                counts["failed"] += 1
-                print(f"FAIL {name}\n{traceback.format_exc()}", flush=True)
-    print(", ".join(f"{count} {word}" for word, count in counts.items()))
-    return int(counts["failed"] > 0)
+    with scratch_folder() as folder, Qdrant(DROVER, folder + "/server", peers=3, api_key=KEY) as server:
+        return run_each(cases, lambda name: contextlib.nullcontext(site_class(server, folder, name)))

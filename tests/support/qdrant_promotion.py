@@ -1,50 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of `drover qdrant promote` share: a list of cases, running it, and a filled collection."""
+"""What the tests of `drover qdrant promote` share: running drover, and a filled collection."""
 import json
-import os
 import random
-import subprocess
-import sys
-import traceback
 import uuid
 
-import qdrant_server
+from harness import run_command
 
-USAGE, REFUSED, INPUT, NO_ACCESS, DAMAGED, NOT_FOUND, KILLED = 2, 3, 4, 5, 7, 11, -9
+NO_ACCESS = 5
 NAME = "articles"
 PATH = f"/collections/{NAME}"
-
-
-class Cases:
-    def __init__(self):
-        self.cases = []
-
-    def add(self, function):
-        self.cases.append((function, False))
-
-    def add_real(self, function):
-        self.cases.append((function, True))
-
-    def run(self, open_site):
-        """Runs the cases that the command line names, each in `with open_site(name)`. Returns the exit code."""
-        counts = dict.fromkeys(("passed", "failed", "skipped"), 0)
-        for function, needs_real in self.cases:
-            name = function.__name__
-            if not any(word in name for word in sys.argv[2:] or [""]):
-                continue
-            if needs_real and not qdrant_server.is_available():
-                print(f"SKIP {name}: qdrant is not on PATH")
-                counts["skipped"] += 1
-                continue
-            try:
-                with open_site(name) as site:
-                    function(site)
-                counts["passed"] += 1
-            except Exception:
-                counts["failed"] += 1
-                print(f"FAIL {name}\n{traceback.format_exc()}", flush=True)
-        print(", ".join(f"{count} {word}" for word, count in counts.items()))
-        return int(counts["failed"] > 0)
 
 
 def options(name, values):
@@ -58,10 +22,9 @@ class Operator:
         self.drover, self.data, self.name, self.errors = drover, data, name, ""
 
     def run(self, *words, code=0, naming=(), environment=None, **how):
-        done = subprocess.run([self.drover, "--data", self.data, "--json", "--yes", *map(str, words)], text=True,
-                              capture_output=True, env={**os.environ, **(environment or {})}, timeout=300, **how)
+        done = run_command([self.drover, "--data", self.data, "--json", "--yes", *words], code, variables=environment,
+                           **how)
         self.errors, self.code = done.stderr, done.returncode
-        assert code is None or done.returncode == code, (words, done.returncode, done.stdout, done.stderr)
         assert all(str(name) in done.stdout + done.stderr for name in naming), (naming, done.stdout, done.stderr)
         return json.loads(done.stdout) if done.returncode == 0 and done.stdout else None
 

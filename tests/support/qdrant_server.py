@@ -16,11 +16,11 @@ import shutil
 import signal
 import ssl
 import subprocess
-import time
 import urllib.error
 import urllib.request
 
 from ports import reserve_ports
+from harness import wait_for
 
 HOST = "127.0.0.1"
 WAIT_S = 180
@@ -47,17 +47,7 @@ def is_available():
 
 def wait_until(condition, what, limit_s=WAIT_S):
     """Returns the first true result of `condition`. A server that does not answer counts as false."""
-    deadline = time.monotonic() + limit_s
-    while True:
-        try:
-            result = condition()
-            if result:
-                return result
-        except OSError as error:
-            result = error
-        if time.monotonic() > deadline:
-            raise AssertionError(f"waited {limit_s} s for {what}; last result: {result}")
-        time.sleep(0.1)
+    return wait_for(what, condition, limit_s, ignoring=OSError)
 
 
 class Refused(OSError):

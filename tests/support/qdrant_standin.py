@@ -18,6 +18,7 @@ import threading
 import qdrant_server
 from ports import reserve_port
 from qdrant_server import HOST, Refused, wait_until
+from harness import ask
 
 LOSE_REPLY = "lose the reply"
 TESTS = {"lt": lambda a, b: a < b, "lte": lambda a, b: a <= b, "gt": lambda a, b: a > b, "gte": lambda a, b: a >= b}
@@ -157,14 +158,7 @@ class Qdrant:
             body["offset"] = page["next_page_offset"]
 
     def send(self, method, path, text, key=None):
-        connection = http.client.HTTPConnection(HOST, self.port, timeout=qdrant_server.WAIT_S)
-        try:
-            connection.request(method, path, text or None,
-                               {"Content-Type": "application/json", **({"api-key": key} if key else {})})
-            reply = connection.getresponse()
-            return reply.status, reply.read().decode()
-        finally:
-            connection.close()
+        return ask(self.port, method, path, text or None, {"api-key": key} if key else {})
 
     def ask(self, method, path, body):
         status, text = self.send(method, path, json.dumps(body).encode())

@@ -4,10 +4,10 @@ import json
 import os
 import subprocess
 import tempfile
-import time
 
 from ports import reserve_port
 from redis_tool import Redis
+from harness import start_command, until
 
 WAIT_SECONDS_MAX = 120
 READERS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",), b"hash": ("HGETALL",),
@@ -15,15 +15,7 @@ READERS = {b"string": ("GET",), b"list": ("LRANGE", 0, -1), b"set": ("SMEMBERS",
 
 
 def wait_until(condition):
-    limit = time.monotonic() + WAIT_SECONDS_MAX
-    while True:
-        try:
-            if condition():
-                return
-        except (OSError, EOFError, RuntimeError):
-            pass
-        assert time.monotonic() < limit, "the condition never held"
-        time.sleep(0.02)
+    until(condition, WAIT_SECONDS_MAX, pause=0.02, ignoring=(OSError, EOFError, RuntimeError))
 
 
 def pairs(words):
@@ -119,9 +111,7 @@ class Site:
         return nodes
 
     def start(self, *words, **variables):
-        command = [self.drover, *map(str, words), "--json"]
-        self.runs.append(subprocess.Popen(command, env={**self.environment, **variables}, stdin=subprocess.DEVNULL,
-                                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        self.runs.append(start_command([self.drover, *words, "--json"], self.environment, variables))
         return self.runs[-1]
 
     def finish(self, process, code=0):

@@ -1,11 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Requests to the S3 server that the AWS_* variables name."""
+"""Starts an S3 server, and sends requests to the one that the AWS_* variables name."""
+import contextlib
 import datetime
 import hashlib
 import hmac
 import http.client
 import os
+import subprocess
 import urllib.parse
+
+from harness import SUPPORT, run_command
+
+
+def why_no_bucket():
+    return run_command([SUPPORT / "s3_server.sh", "available"], code=None).stdout.strip()
+
+
+@contextlib.contextmanager
+def s3_server(folder, *buckets):
+    """Yields the variables that lead to it."""
+    try:
+        lines = subprocess.check_output([SUPPORT / "s3_server.sh", "start", folder, *buckets], text=True)
+        yield dict(line.split("=", 1) for line in lines.splitlines())
+    finally:
+        subprocess.run([SUPPORT / "s3_server.sh", "stop", folder], check=False)
 
 
 def quote(text):

@@ -6,13 +6,12 @@ import json
 import os
 import pathlib
 import re
-import subprocess
 
 from lost_folder import lose
 from read_archive import unzstd
+from harness import KILLED, run_command
 
 MARK = "pr1vatemark"  # tests put it into keys and other columns, and never into a job
-KILLED = -9
 ZSTD_MAGIC = bytes.fromhex("28B52FFD")
 zstd_length = ctypes.CDLL("libzstd.so.1").ZSTD_findFrameCompressedSize
 zstd_length.argtypes, zstd_length.restype = [ctypes.c_char_p, ctypes.c_size_t], ctypes.c_ssize_t
@@ -45,10 +44,8 @@ class Vault:
             self.run("key", "create", self.key)
 
     def run(self, *words, code=0, fault="", **variables):
-        run = subprocess.run([self.program, "--data", self.data, *map(str, words)], stdin=subprocess.DEVNULL,
-                             env={**self.variables, "DROVER_FAULT": fault, **variables}, capture_output=True,
-                             text=True, timeout=300, check=False)
-        assert run.returncode == code, f"{words}: exit {run.returncode}\n{run.stdout}{run.stderr}"
+        run = run_command([self.program, "--data", self.data, *words], code,
+                          env={**self.variables, "DROVER_FAULT": fault, **variables})
         assert "drover-secret-" not in run.stdout + run.stderr
         return run
 

@@ -13,17 +13,16 @@ import json
 import os
 import pathlib
 import shutil
-import subprocess
 import xml.etree.ElementTree as ElementTree
 
 import redis_site
 from mongo_bson import Oid
 from mongo_set import ReplicaSet, find_mongod
 from qdrant_standin import Qdrant
-from s3_client import send
+from s3_client import s3_server, send, why_no_bucket
 from sql_database import Database, why_missing as why_no_sql
+from harness import start_command
 
-S3_SERVER = pathlib.Path(__file__).with_name("s3_server.sh")
 TABLES = ("users", "orders", "items", "invoices", "invoice_lines", "reviews", "events", "consents", "newsletter")
 SCHEMA = """
 CREATE TABLE users (id bigint PRIMARY KEY, email text UNIQUE NOT NULL, name text, invited_by bigint REFERENCES users);
@@ -95,8 +94,7 @@ def email(n):
 
 
 def why_missing():
-    s3 = subprocess.run([S3_SERVER, "available"], capture_output=True, text=True, check=False).stdout.strip()
-    return (why_no_sql("postgres") or s3 or (not find_mongod() and "MongoDB is not installed")
+    return (why_no_sql("postgres") or why_no_bucket() or (not find_mongod() and "MongoDB is not installed")
             or (not shutil.which("redis-server") and "Redis is not installed"))
 
 
@@ -131,9 +129,7 @@ class Shop(contextlib.ExitStack):
         self.documents = self.mongodb.primary()
 
     def start_s3(self):
-        self.callback(subprocess.run, [S3_SERVER, "stop", self.folder / "s3"], check=False)
-        settings = subprocess.check_output([S3_SERVER, "start", self.folder / "s3", "uploads"], text=True)
-        os.environ.update(line.split("=", 1) for line in settings.split())
+        os.environ.update(self.enter_context(s3_server(self.folder / "s3", "uploads")))
 
     def new_data_folder(self):
         shutil.rmtree(self.data, ignore_errors=True)
@@ -203,10 +199,8 @@ class Shop(contextlib.ExitStack):
         return sorted(lines + [f"point {point}" for point in self.qdrant.points("embeddings").values()])
 
     def start(self, *words, fault="", **more):
-        variables = {**os.environ, "HOME": str(self.folder), "XDG_CONFIG_HOME": "", "DROVER_FAULT": fault}
-        return subprocess.Popen([self.drover, "--data", self.data, *map(str, words)], env=variables, text=True,
-                                **{"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE,
-                                   **more})
+        return start_command([self.drover, "--data", self.data, *words], fault=fault,
+                             variables={"HOME": str(self.folder), "XDG_CONFIG_HOME": ""}, **more)
 
     def run(self, *words, code=0, fault=""):
         """Returns standard output. `messages` is standard error."""

@@ -9,17 +9,14 @@ import signal
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, HERE)
-# pylint: disable=wrong-import-position
 from manticore_nodes import Node
 from manticore_real import is_available
 from manticore_sql import route
 from manticore_wire import Client, Gone, SqlError, ask_peer
 from ports import reserve_port
+from harness import finish, skip, wait_for
 
 
 class Machine(Node):
@@ -90,10 +87,7 @@ class Case(unittest.TestCase):
         self.assertEqual(caught.exception.number, number)
 
     def until(self, check, what, seconds=60):
-        deadline = time.monotonic() + seconds
-        while not check():
-            self.assertLess(time.monotonic(), deadline, "never: " + what)
-            time.sleep(0.02)
+        wait_for(what, check, seconds, pause=0.02)
 
     def pair(self, machines, cluster="c"):
         for m in machines:
@@ -566,8 +560,7 @@ class Trouble(Case):
 
 if __name__ == "__main__":
     result = unittest.main(exit=False).result
-    failed, skipped = len(result.failures + result.errors), len(result.skipped)
     for test, why in result.skipped:
-        print(f"SKIP {test}: {why}")
-    print(f"{result.testsRun - failed - skipped} passed, {failed} failed, {skipped} skipped")
-    sys.exit(not result.wasSuccessful())
+        skip(test, why)
+    failed = len(result.failures + result.errors)
+    sys.exit(finish(passed=result.testsRun - failed - len(result.skipped), failed=failed))

@@ -10,6 +10,7 @@ import threading
 import unittest
 
 from tcp_proxy import Rule, TcpProxy
+from harness import finish
 
 
 class Echo(socketserver.BaseRequestHandler):
@@ -61,5 +62,4 @@ class ProxyTest(unittest.TestCase):
 if __name__ == "__main__":
     result = unittest.main(exit=False, warnings="ignore").result
     failed = len(result.failures + result.errors)
-    print(f"{result.testsRun - failed} passed, {failed} failed")
-    sys.exit(failed > 0)
+    sys.exit(finish(passed=result.testsRun - failed, failed=failed))

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the tests and the bench of `drover tokenserver purge` stand on: a real database with the
 token server's tables, storage nodes that check every signature, a statsd server."""
-import http.client
 import json
 import os
 import pathlib
@@ -14,6 +13,7 @@ import threading
 import time
 
 from sql_database import Database
+from harness import ask
 
 HERE = pathlib.Path(__file__).resolve().parent
 SECRET = "the-Master/Secret+of=tests"
@@ -39,12 +39,7 @@ class Nodes:
         return f"http://127.0.0.1:{self.ports[i]}"
 
     def _ask(self, i, method, body=None):
-        link = http.client.HTTPConnection("127.0.0.1", self.ports[i], timeout=20)
-        try:
-            link.request(method, "/__control", None if body is None else json.dumps(body))
-            return json.loads(link.getresponse().read())
-        finally:
-            link.close()
+        return json.loads(ask(self.ports[i], method, "/__control", body)[1])
 
     def tell(self, i, **wish):
         self._ask(i, "POST", wish)

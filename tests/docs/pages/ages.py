@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An item for each of the last 100 days in three tables, and two carts."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Looking changes nothing: one purge has run, and its rows stay deleted."""
 import samples
-from host import same
+from harness import same
 
 prepare = samples.app_db
 

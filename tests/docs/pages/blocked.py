@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A purge whose login loses a privilege between the plan and the run."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

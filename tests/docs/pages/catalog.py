@@ -4,7 +4,7 @@ import json
 import os
 
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

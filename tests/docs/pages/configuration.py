@@ -3,8 +3,8 @@
 import json
 import re
 
-from host import same
 from page import ROOT
+from harness import same
 
 UNKNOWN = {"????????": 0}
 SECTIONS = {"`encryption`": {"encryption": UNKNOWN},

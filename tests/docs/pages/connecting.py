@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """PostgreSQL with one table."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A shop on PostgreSQL, and two empty nodes."""
 import servers
-from host import same
+from harness import same
 
 PSQL = "psql -At postgres://admin@gateway/shop -c "
 

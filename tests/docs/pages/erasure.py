@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One of three customers is erased and comes back, and then two are erased."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

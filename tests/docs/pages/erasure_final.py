@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A person is erased, stays out of a rollback, and is erased again after a restore."""
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -2,7 +2,7 @@
 """The README's sessions, and a table of payments on PostgreSQL and on MariaDB, each with an empty database."""
 import samples
 import servers
-from host import same
+from harness import same
 
 PAYMENTS = """CREATE TABLE payments (id bigint PRIMARY KEY, amount decimal(10,2), note text, paid {0}, receipt {1});
     INSERT INTO payments VALUES (1, 19.90, '', '2026-01-05 10:00:00', {2}), (2, NULL, NULL, NULL, NULL),

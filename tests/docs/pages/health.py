@@ -2,7 +2,7 @@
 """A healthy data folder, and an alert that is sent to a command."""
 import re
 
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -3,8 +3,8 @@
 import json
 
 import samples
-from host import same, wait_for
 from page import ROOT
+from harness import same, wait_for
 
 prepare = samples.app_db
 

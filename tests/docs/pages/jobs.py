@@ -5,8 +5,8 @@ import re
 import shlex
 
 import samples
-from host import same
 from page import code_in
+from harness import same
 
 UNKNOWN = {"????????": 0}
 WITHOUT_EXAMPLE = {"table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"table": "t"},

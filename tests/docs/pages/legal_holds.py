@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A held order keeps its user, while the other deleted users go."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Three Manticore nodes, real ones if searchd is on PATH."""
-from host import same
 from manticore_nodes import Nodes
 from manticore_real import is_available
+from harness import same
 
 
 def prepare(host):

@@ -4,7 +4,7 @@ import os
 
 import samples
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

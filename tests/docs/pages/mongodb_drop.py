@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tenant is emptied, restored and emptied again."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

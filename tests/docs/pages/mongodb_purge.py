@@ -3,7 +3,7 @@
 import json
 
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -3,7 +3,7 @@
 import re
 
 import samples
-from host import same
+from harness import same
 
 prepare = samples.app_db
 

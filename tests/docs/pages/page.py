@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A purge that sends a notification."""
 import samples
-from host import same
+from harness import same
 
 prepare = samples.app_db
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Two of three monthly partitions are dropped, and come back."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -2,7 +2,8 @@
 """Three peers. Peer 2 has lost its disk with the only copy of a shard, and peer 3 is gone."""
 import signal
 
-from host import Shell, same, wait_for
+from host import Shell
+from harness import same, wait_for
 
 
 def serve(number, folder):

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """One daemon."""
-from host import same
+from harness import same
 
 
 def prepare(host):

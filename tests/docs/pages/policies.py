@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Old sessions go, and after the approval those of ten days ago too."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -2,7 +2,7 @@
 """PostgreSQL and MariaDB, each with 100 sessions and an administrator."""
 import samples
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """MariaDB with 100 orders, a quarter of them old."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

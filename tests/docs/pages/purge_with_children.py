@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The shop loses user 42 and the ten users of account 42."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The folders are promoted and rolled back. A separate server answers the check and the verification."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

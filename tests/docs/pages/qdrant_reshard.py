@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A collection is copied into a key for one tenant, switched, and rolled back."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Both examples are rolled back, so every key is as it was."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

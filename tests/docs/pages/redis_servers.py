@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The documented rights are enough for a purge and its rollback."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

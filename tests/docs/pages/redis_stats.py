@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Each example has a key to delete. Only a lifetime total remains."""
 import samples
-from host import same, wait_for
+from harness import same, wait_for
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One row goes back, some into a new table, and all into another file."""
 import samples
-from host import same
+from harness import same
 
 prepare = samples.app_db
 

@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 import samples
-from host import same
+from harness import same
 
 ROOT = Path(__file__).resolve().parents[3]
 

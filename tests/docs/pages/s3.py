@@ -5,9 +5,9 @@ import os
 import re
 
 import samples
-from host import same
 from page import ROOT
 from servers import SUPPORT
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One user's objects are purged, partly restored, and then rolled back."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Four PostgreSQL servers, of which one crashes and returns."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -3,8 +3,8 @@
 import os
 
 import samples
-from host import same
 from servers import SUPPORT, postgres
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """MariaDB in a zone west of UTC, with sessions that expire two hours before and after now."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """PostgreSQL with three days of events, and with users to list."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Two PostgreSQL nodes and a front."""
 import servers
-from host import same
+from harness import same
 
 
 def prepare(host):

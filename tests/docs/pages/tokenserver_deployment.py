@@ -5,7 +5,8 @@ import re
 import signal
 
 import samples
-from host import Shell, same
+from host import Shell
+from harness import same
 
 
 def prepare(host):

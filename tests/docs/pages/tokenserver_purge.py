@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Old records on MariaDB, with their data on a storage node."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A sharded table, statistics, and the lists that the examples read."""
 import samples
-from host import same
+from harness import same
 
 
 def prepare(host):

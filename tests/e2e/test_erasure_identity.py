@@ -1,0 +1,358 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""The cases of test_erasure_identity.py: an id or an address that two people have had."""
+import json
+import shutil
+import sys
+import time
+
+from test_erasure_final import Shop, forum, ids, open_site, part_with
+from harness import KILLED, REFUSED, case, cases, run_cases, until
+
+cases.clear()  # those of erasure_final
+
+PEOPLE = """
+    CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT);
+    INSERT INTO users VALUES (1, 'bob@x'), (2, 'cy@x'), (3, 'ann@x');"""
+ORDERS = """
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users);
+    CREATE TABLE items (id INTEGER PRIMARY KEY, order_id INT NOT NULL REFERENCES orders);
+    CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT);
+    INSERT INTO orders SELECT id, id FROM users;"""
+FAMILY = "UPDATE users SET email = 'family@x' WHERE id > 1;"
+DAN = "INSERT INTO users VALUES (3, 'dan@x'); INSERT INTO orders VALUES (8, 3); INSERT INTO notes VALUES (8, 3);"
+
+
+def open_shop(site, sql=ORDERS, identities=("email", "id")):
+    shop = Shop(site, sql=PEOPLE + sql)
+    places = {"users": {"store": shop.db.url, "find": [{name: name} for name in identities]}}
+    if "notes" in sql:
+        places["notes"] = {"store": shop.db.url, "find": {"user_id": "users.id"}}
+    shop.map.write_text(json.dumps({"identities": identities, "places": places}))
+    return shop
+
+
+def erase(shop, *people):
+    return shop.json("subject", "erase", "--map", shop.map, *people, "--yes")["id"]
+
+
+def erase_finally(shop, *people):
+    shop.json("subject", "finalize", erase(shop, *people), "--yes")
+
+
+def purge(shop, table, key):
+    return shop.purge(table, f"id = {key}", "--with-children")
+
+
+def roll_back(shop, *operations):
+    return [shop.json("rollback", op, "--yes")["items"]["left_out"] for op in operations]
+
+
+@case("sqlite")
+def the_next_owner_of_an_id_keeps_his_items(site):
+    for is_dan_purged in False, True:
+        shop = open_shop(site)
+        hers = shop.purge("orders", "id > 0")
+        purge(shop, "users", 3)
+        shop.db.sql(DAN)
+        his = [purge(shop, "orders", 8)] + ([purge(shop, "users", 3)] if is_dan_purged else [])
+        erase_finally(shop, "email=ann@x", "email=cy@x")
+        roll_back(shop, *reversed(his), hers)
+        assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 3], [1, 8], [8]]
+
+
+@case("sqlite")
+def the_former_owner_of_an_archived_id_keeps_her_items(site):
+    shop = open_shop(site)
+    hers = purge(shop, "users", 3)
+    shop.db.sql(DAN)
+    his = purge(shop, "users", 3)
+    erase(shop, "email=dan@x")
+    assert roll_back(shop, his, hers) == [2, 0]
+
+
+@case("sqlite")
+def what_was_archived_before_the_person_signed_up_is_not_theirs(site):
+    for joined, left_out in ("strftime('%Y-%m-%d %H:%M:%f')", [1, 0]), ("'2020-01-01'", [1, 1]):
+        shop = open_shop(site, ORDERS + "ALTER TABLE users ADD created_at TEXT;")
+        hers, second = shop.purge("orders", "id = 3"), int(time.time())
+        until(lambda: time.time() >= second + 1)
+        shop.db.sql(f"DELETE FROM users WHERE id = 3; INSERT INTO users VALUES (3, 'dan@x', {joined});"
+                    "INSERT INTO orders VALUES (8, 3), (9, 1);")
+        his = shop.purge("orders", "id > 7")
+        erase(shop, "email=dan@x")
+        shop.db.sql("INSERT INTO users (id) VALUES (3);")
+        assert roll_back(shop, his, hers) == left_out
+
+
+@case("sqlite")
+def a_person_whose_address_was_masked_is_not_certified_as_absent(site):
+    shop = open_shop(site)
+    shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id = 3", "--mask", "email=null",
+              "--allow-scan", "--yes")
+    for person, is_verified in ("email=cy@x", True), ("email=ann@x", False), ("id=3", True):
+        assert shop.json("status", erase(shop, person))["verdict"]["verified"] == is_verified, person
+    assert ids(shop, "orders") == [1]
+
+
+@case("sqlite")
+def a_rename_does_not_bring_the_person_back(site):
+    for options in (), ("--with-children",):
+        shop = open_shop(site, ORDERS + "DROP TABLE notes; CREATE TABLE memos (id INTEGER PRIMARY KEY, who INT);"
+                                        "INSERT INTO memos VALUES (1, 1), (3, 3), (9, 1);")
+        memos = shop.purge("memos", "id < 9", *options)
+        shop.db.sql("ALTER TABLE memos RENAME TO notes; ALTER TABLE notes RENAME who TO user_id;")
+        erase_finally(shop, "email=ann@x")
+        for command in "restore", "rollback":
+            shop.json(command, memos, "--rename-table", "memos=notes", "--rename-column", "who=user_id", "--yes")
+            assert ids(shop, "notes") == [1, 9], (command, options)
+
+
+@case("sqlite")
+def a_value_that_a_trigger_had_cleared_does_not_bring_the_person_back(site):
+    shop = open_shop(site, ORDERS + """INSERT INTO notes VALUES (1, 3), (2, 1);
+        CREATE TABLE lines (id INTEGER PRIMARY KEY REFERENCES notes); INSERT INTO lines VALUES (1);
+        CREATE TRIGGER t AFTER DELETE ON lines BEGIN UPDATE notes SET user_id = NULL WHERE id = OLD.id; END;""")
+    notes = shop.purge("notes", "id = 1", "--with-children", "--allow-triggers")
+    shop.db.sql("DROP TRIGGER t;")
+    erase_finally(shop, "email=ann@x")
+    roll_back(shop, notes)
+    assert shop.db.number("SELECT count(*) FROM notes WHERE user_id = 3") == 0
+
+
+@case("sqlite")
+def the_id_of_an_order_may_be_given_out_again(site):
+    shop = open_shop(site)
+    purge(shop, "orders", 3)
+    shop.db.sql("INSERT INTO orders VALUES (3, 1); INSERT INTO items VALUES (1, 3);")
+    bobs = purge(shop, "items", 1)
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, bobs) == [0]
+
+
+@case("sqlite")
+def what_outlasts_a_purged_person_is_hers_but_does_not_expire_early(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3), (2, 3);")
+    purge(shop, "users", 3)
+    notes = purge(shop, "notes", 1)
+    for people, missing in (["email=ann@x"], []), (["email=nobody@x", "email=ann@x"], [1]):
+        assert shop.json("subject", "find", "--map", shop.map, *people)["not_found"] == missing
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, notes) == [1] and not ids(shop, "notes")
+
+
+@case("sqlite")
+def an_address_does_not_claim_an_account_with_another_key(site):
+    for who, is_purged, left_out in (("id=3", False, 0), ("id=3", True, 0), ("email=family@x", False, 0),
+                                     ("email=family@x", True, 2)):
+        shop = open_shop(site, ORDERS + FAMILY)
+        other = purge(shop, "users", 2)
+        if is_purged:
+            purge(shop, "users", 3)
+        erase(shop, who)
+        assert roll_back(shop, other) == [left_out], (who, is_purged)
+
+
+@case("sqlite")
+def an_erasure_does_not_withhold_the_person_of_another(site):
+    for who, sql in ("id=3", ""), ("email=family@x", "UPDATE users SET email = 'new@x' WHERE id = 3;"):
+        shop = open_shop(site, ORDERS + FAMILY)
+        first = erase(shop, "id=2")
+        shop.db.sql(sql)
+        erase_finally(shop, who)
+        assert roll_back(shop, first) == [0] and 2 in ids(shop, "orders")
+    shop = open_shop(site, identities=["id"])
+    first = erase(shop, "id=3")
+    shop.db.sql(DAN)
+    erase_finally(shop, "id=3")
+    assert roll_back(shop, first) == [0] and ids(shop, "orders") == [1, 2, 3]
+
+
+@case("sqlite")
+def an_earlier_attempt_does_not_bring_the_person_back(site):
+    for is_stopped in False, True:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3);")
+        if is_stopped:
+            shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", fault="child.stored@2=kill",
+                           code=KILLED)
+            shop.json("stop", 1)
+        else:
+            roll_back(shop, erase(shop, "id=3"))
+        erase(shop, "id=3")
+        shop.json("rollback", 1, "--yes", "--undo-later")
+        assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], []), is_stopped
+
+
+@case("sqlite")
+def a_request_after_a_final_erasure_does_not_verify_what_that_has_left(site):
+    for recipient in 1, 2:
+        shop = open_shop(site, "CREATE TABLE mails (id INTEGER PRIMARY KEY, sender INT, recipient INT);"
+                               f"INSERT INTO mails VALUES (1, 1, {recipient});")
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"]["mails"] = {"store": shop.db.url, "find": [{"sender": "users.id"}, {"recipient": "users.id"}]}
+        shop.map.write_text(json.dumps(the_map))
+        erase_finally(shop, "email=bob@x")
+        the_map["places"]["mails"]["shared"] = "erase"
+        shop.map.write_text(json.dumps(the_map))
+        for _ in range(2):
+            again = shop.json("subject", "erase", "--map", shop.map, "email=bob@x", "--yes")
+            assert again["verdict"]["verified"] == (not ids(shop, "mails")) == (recipient == 1)
+    shop.replay()
+    assert not ids(shop, "mails")
+
+
+@case("sqlite")
+def a_request_after_a_final_erasure_spares_the_next_owner_of_the_id(site):
+    shop = open_shop(site)
+    erase_finally(shop, "id=3", "email=ann@x")
+    shop.db.sql(DAN)
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "email=ann@x", "--yes", code=REFUSED)
+
+
+@case("sqlite")
+def the_first_erasure_does_not_bring_back_whom_the_second_has_made_final(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site)
+        first = erase(shop, "email=ann@x", *others)
+        shop.db.sql("INSERT INTO notes VALUES (1, 3);")
+        erase_finally(shop, "email=ann@x")
+        assert shop.states() == ["final", "done"] and roll_back(shop, first) == [2]
+        assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], []]
+
+
+@case("sqlite")
+def a_repeated_id_spares_its_next_owner_but_not_the_person(site):
+    shop = open_shop(site)
+    erase(shop, "id=3")
+    for again in lambda: shop.replay()["id"], lambda: erase(shop, "id=3"):
+        shop.db.sql("INSERT INTO users VALUES (3, 'ann@x');")
+        assert json.loads((shop.vault.data / f"certificates/op-{again()}.json").read_text())["people"] == 1
+    shop.db.sql(DAN)
+    shop.vault.run("subject", "erase", "--map", shop.map, "id=3", "--yes", code=REFUSED)
+    erase(shop, "id=3", "email=dan@x")
+
+
+@case("sqlite")
+def a_repeat_with_a_wider_map_filters_older_archives(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 3), (2, 1);")
+    older, wide = shop.purge("notes", "id > 0"), shop.map.read_text()
+    narrow = json.loads(wide)
+    del narrow["places"]["notes"]
+    shop.map.write_text(json.dumps(narrow))
+    first = erase(shop, "email=ann@x")
+    shop.map.write_text(wide)
+    erase(shop, "email=ann@x")
+    assert roll_back(shop, older, first) == [1, 0] and ids(shop, "users") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_repeat_through_a_table_of_addresses_changes_nothing(site):
+    shop = open_shop(site, "CREATE TABLE aliases (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
+                           "INSERT INTO aliases SELECT id, id, email FROM users;")
+    shop.map.write_text(json.dumps({"identities": ["email", "id"], "places": {
+        "users": {"store": shop.db.url, "find": [{"id": "id"}, {"id": "aliases.user_id"}]},
+        "aliases": {"store": shop.db.url, "find": [{"email": "email"}, {"user_id": "users.id"}]}}}))
+    first = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, first) == [0] and ids(shop, "users") == ids(shop, "aliases") == [1, 2, 3]
+
+
+@case("sqlite")
+def a_rollback_lists_a_mention_whose_row_went_with_its_owner(site):
+    shop = forum(site, "INSERT INTO posts VALUES (1, 2, 1, 'by Bob'), (2, 1, NULL, 'by Ann');")
+    ann = erase(shop, "email=ann@x")
+    erase_finally(shop, "email=bob@x")
+    assert shop.json("rollback", ann, "--yes")["items"]["conflicts"] == 1
+    assert (ids(shop, "users"), ids(shop, "posts")) == ([1], [2])
+
+
+@case("sqlite")
+def a_rollback_gives_nothing_to_the_next_owner_of_the_id(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (2, 2), (3, 3);")
+        first = erase(shop, "email=ann@x", *others)
+        shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
+        assert roll_back(shop, first) == [1] and ids(shop, "notes") == [2]
+        shop.db.sql("UPDATE users SET id = 4 WHERE id = 3;")
+        assert roll_back(shop, first) == [0] and ids(shop, "notes") == [2, 3]
+
+
+@case("sqlite")
+def the_same_id_in_another_database_does_not_end_an_undo(site):
+    shop, other = open_shop(site), open_shop(site)
+    first = erase(shop, "id=3")
+    shop.map.write_text(json.dumps({"identities": ["id"], "places": {
+        "users": {"store": other.db.url, "find": {"id": "id"}, "mask": {"email": None}}}}))
+    erase_finally(shop, "id=3")
+    assert roll_back(shop, first) == [0]
+
+
+@case("sqlite")
+def a_person_whose_row_is_gone_does_not_share_with_her_earlier_erasure(site):
+    shop = open_shop(site, "CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT, email TEXT);"
+                           "INSERT INTO notes VALUES (1, 9, 'dan@x');")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["notes"]["find"] = [{"user_id": "users.id"}, {"email": "email"}]
+    shop.map.write_text(json.dumps(the_map))
+    erase(shop, "id=9")
+    shop.db.sql("INSERT INTO notes VALUES (2, 9, 'dan@x');")
+    erase(shop, "id=9", "email=dan@x")
+    assert not ids(shop, "notes")
+
+
+@case("sqlite")
+def a_requested_id_is_followed_without_its_row_unless_that_was_anothers(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (1, 9), (2, 9), (3, 3), (4, 8);")
+    older = purge(shop, "notes", 1)
+    purge(shop, "users", 3)
+    erase(shop, "id=3", "email=dan@x")
+    erase(shop, "id=8", "email=cy@x")
+    erase(shop, "id=9")
+    assert roll_back(shop, older) == [1] and ids(shop, "notes") == [3, 4]
+
+
+@case("sqlite")
+def an_id_that_nobody_has_does_not_own_an_archived_row(site):
+    shop = forum(site, """INSERT INTO users (id, email) VALUES (3, 'cy@x');
+        DROP TABLE orders; CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INT, email TEXT);
+        INSERT INTO orders VALUES (1, 9, 'ann@x'), (2, 2, 'ann@x'), (3, 3, 'ann@x'), (4, 9, 'dan@x');
+        INSERT INTO parcels SELECT id, id FROM orders;""")
+    orders = shop.purge("orders", "id > 0")
+    purge(shop, "users", 3)
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, orders) == [1] and ids(shop, "orders") == ids(shop, "parcels") == [2, 3, 4]
+
+
+@case("sqlite")
+def a_replay_spares_and_names_a_row_with_another_key_or_address(site):
+    shop = open_shop(site, "")
+    backup = shutil.copy(shop.db.folder, shop.vault.folder / "backup.db")
+    erase(shop, "email=bob@x", "email=cy@x", "email=ann@x")
+    shutil.copy(backup, shop.db.folder)
+    shop.db.sql("UPDATE users SET id = 7 WHERE id = 2; UPDATE users SET email = 'old@x' WHERE id = 3;")
+    run = shop.vault.run("subject", "replay", "--map", shop.map, "--yes")
+    assert ids(shop, "users") == [3, 7] and "users 3; users 7" in run.stdout + run.stderr
+
+
+@case("sqlite")
+def a_rollback_names_the_rows_that_lose_a_reference(site):
+    shop = open_shop(site, "ALTER TABLE users ADD boss INT REFERENCES users; UPDATE users SET boss = 1 WHERE id = 3;")
+    ann = erase(shop, "id=3")
+    erase(shop, "id=1")
+    assert "users 3" in shop.vault.run("rollback", ann, "--yes").stderr
+    assert "users 3" in shop.vault.run("report", ann).stdout
+
+
+@case("sqlite")
+def a_person_whose_row_conflicts_in_a_restore_stays_erased(site):
+    for sql in "", ORDERS:
+        shop = open_shop(site, sql)
+        erase(shop, "id=2", "id=3")
+        shop.db.sql("INSERT INTO users VALUES (3, 'dan@x');")
+        shop.json("archive", "restore", part_with(shop, "users", 2), "--table", "users", "--key", 2, "--key", 3,
+                  "--yes")
+        assert (shop.states("email=cy@x"), shop.states("email=ann@x")) == ([], ["done"])
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))

@@ -1,0 +1,432 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Maps, lists of people, and erasures in each SQL engine. Usage: BUILD [--long] [NAME...]"""
+import contextlib
+import json
+import pathlib
+import shutil
+import sys
+
+from sql_site import Site  # first, because it finds tests/support
+from tcp_proxy import Rule, TcpProxy
+import subject_owners  # noqa: F401 (it registers its cases)
+import subject_verify  # noqa: F401 (it registers its cases)
+import subject_wide  # noqa: F401 (it registers its cases)
+from harness import ALL, INPUT, KILLED, REFUSED, USAGE, case, run_cases, serving
+
+
+class SubjectSite(Site):
+    def reset(self):
+        shutil.rmtree(self.data, ignore_errors=True)
+        self.map = pathlib.Path(self.data + ".yaml")
+
+    def write_map(self, places, identities="[email, id]"):
+        """The first place is in line 4."""
+        self.map.write_text(f"identities: {identities}\nstores: {{db: '{self.url}', r: 'redis://127.0.0.1:1'}}\n"
+                            f"places:{places}\n")
+
+    def subject(self, verb, *words, **more):
+        return self.drover("subject", verb, "--map", str(self.map), *words, **more)
+
+    def find(self, *words):
+        return json.JSONDecoder().raw_decode(self.subject("find", *words, "--json"))[0]
+
+    def counts(self, *words):
+        return {place["place"]: place["count"] for place in self.find(*words)["places"] if place["count"]}
+
+    def certificate(self):
+        return json.loads(pathlib.Path(self.data, "certificates/op-1.json").read_text())
+
+    def erase_and_undo(self, words, expected):
+        """`expected` has the ids that stay in each table."""
+        before = {table: self.rows(table) for table in expected}
+        self.subject("erase", *words, "--yes")
+        assert {table: " ".join(self.rows(table, columns="id")) for table in expected} == expected
+        facts = self.certificate()
+        self.drover("rollback", "1", "--yes")
+        assert {table: self.rows(table) for table in expected} == before
+        shutil.rmtree(self.data)
+        return facts
+
+
+def refers(column, table, rule=""):
+    return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def equal_means_equal_in_every_collation(s):
+    loose = " COLLATE NOCASE" if s.kind == "sqlite" else ""
+    s.sql(f"""CREATE TABLE names (id int PRIMARY KEY, email varchar(40){loose}, code varchar(9));
+        INSERT INTO names VALUES (1, 'jose@x', '4'), (2, 'Jose@x', '4abc'), (3, 'josé@x', '04'), (4, 'jose@x ', ''),
+                                 (5, 'o''neil@x', NULL), (6, '', '1'), (7, NULL, '1abc');""")
+    s.write_map("\n  names: {store: db, find: [{email: email}, {id: id}]}"
+                "\n  coded: {store: db, table: names, find: {code: {from: id, as: integer}}}")
+    assert s.counts("id=4abc", "id=04", "email=%", "email=' OR ''='", "email=\\") == {}
+    assert s.counts("id=1") == {"names": 1, "coded": 1}
+    s.erase_and_undo(["email=jose@x", "email=o'neil@x"], {"names": "2 3 4 7"})  # 6 has the id of 1 as its code
+    s.write_map("\n  names: {store: db, find: {email: {from: email, ignore_case: true}}}")
+    s.erase_and_undo(["email=JOSE@X"], {"names": "3 4 5 6 7"})
+
+
+@case("postgres")
+def a_place_that_could_not_be_counted_passes_no_limit(s):
+    s.fill("calls", "id int PRIMARY KEY, caller int", "n, n % 2", 20)
+    with contextlib.closing(TcpProxy(s.port)) as proxy:
+        proxy.set(Rule("cut_before", rb"count\(\*\), count.*calls", times=1000))
+        url = s.url.replace(f":{s.port}/", f":{proxy.port}/") + "?sslmode=disable"
+        s.map.write_text(f"identities: [id]\nplaces: {{calls: {{store: '{url}', find: {{caller: id}}}}}}\n")
+        assert "--max-items" in s.subject("erase", "id=1", "--max-items", "5", "--yes", code=REFUSED)
+        assert len(s.rows("calls")) == 20
+        s.subject("erase", "id=1", "--yes")
+    assert s.rows("calls", columns="DISTINCT caller") == ["0"]
+
+
+@case("sqlite", "postgres", long=ALL)
+def other_people_stay_and_parents_go_after_their_children(s):
+    s.sql(f"""CREATE TABLE homes (id int PRIMARY KEY);
+        CREATE TABLE people (id int PRIMARY KEY, home int NOT NULL, boss int, {refers("home", "homes")},
+                             {refers("boss", "people", "ON DELETE CASCADE")});
+        CREATE TABLE posts (id int PRIMARY KEY, author int NOT NULL, answers int, {refers("author", "people")},
+                            {refers("answers", "posts")});
+        CREATE TABLE likes (id int, post int, {refers("post", "posts")});
+        CREATE TABLE visits (id int, person varchar(9));
+        INSERT INTO homes VALUES (1), (2); INSERT INTO people VALUES (1, 1, NULL), (2, 2, 1), (3, 2, 2);
+        INSERT INTO posts VALUES (1, 1, NULL), (2, 2, 1); INSERT INTO likes VALUES (1, 1), (1, 1), (2, 2);
+        INSERT INTO visits VALUES (1, 'p-1'), (1, 'p-1'), (2, 'p-11');""")
+    s.write_map("""
+      people: {store: db, find: {id: id}}
+      homes: {store: db, find: {id: people.home}}
+      visits: {store: db, find: {person: "p-{people.id}"}}""")
+    assert s.counts("id=1") == {"people": 1, "homes": 1, "posts": 1, "likes": 2, "visits": 2}
+    assert "p-1" not in s.subject("erase", "id=1", "--dry-run", "--json")  # a plan shows no values of rows
+    facts = s.erase_and_undo(["id=1"], {"homes": "2", "people": "2 3", "posts": "2", "likes": "2", "visits": "2"})
+    assert (facts["deleted"], facts["references_cleared"], facts["verified"]) == (7, 2, True)
+    s.erase_and_undo(["id=2"], {"homes": "1 2", "people": "1 3"})  # a shared home
+
+
+@case("sqlite", "postgres", long=ALL)
+def invoices_stay_if_a_mask_lets_go_or_their_user_is_masked(s):
+    s.sql(f"""CREATE TABLE buyers (id int PRIMARY KEY, email varchar(60) NOT NULL UNIQUE);
+        CREATE TABLE bills (id int PRIMARY KEY, buyer int, name varchar(20), {refers("buyer", "buyers")});
+        CREATE TABLE tokens (id int PRIMARY KEY, buyer int NOT NULL, {refers("buyer", "buyers")});
+        INSERT INTO buyers VALUES (1, 'ann@x'), (2, 'bob@x'); INSERT INTO bills VALUES (1, 1, 'Ann'), (2, 2, 'Bob');
+        INSERT INTO tokens VALUES (1, 1), (2, 2);""")
+    buyers = "\n  buyers:\n    store: db\n    find: {email: email}\n    "
+    for children in ("bills: {action: keep, reason: tax}", "bills: {mask: {name: null}}",
+                     "tokens: {mask: {buyer: null}}"):
+        s.write_map(f"{buyers}children:\n      {children}")
+        assert ":8:" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
+    s.write_map(f"{buyers}mask: {{email: hash}}\n    children: {{tokens: delete}}")
+    facts = s.erase_and_undo(["email=ann@x"], {"buyers": "1 2", "bills": "1 2", "tokens": "2"})
+    assert [facts[key] for key in ("deleted", "masked", "kept")] == [1, 1, 1]
+    s.write_map(f"{buyers}\n  bills: {{store: db, find: {{buyer: buyers.id}}, mask: {{buyer: null, name: null}}}}")
+    s.erase_and_undo(["email=ann@x"], {"buyers": "2", "bills": "1 2", "tokens": "2"})
+
+
+@case("sqlite", long=ALL)
+def a_child_that_is_written_late_is_masked_and_its_parent_goes(s):
+    s.sql(f"""CREATE TABLE payers (id int PRIMARY KEY);
+        CREATE TABLE slips (id int PRIMARY KEY, payer int, {refers("payer", "payers")});
+        INSERT INTO payers VALUES (1); INSERT INTO slips VALUES (1, 1);""")
+    s.write_map("\n  payers: {store: db, find: {id: id}, children: {slips: {mask: {payer: null}}}}")
+    s.subject("erase", "id=1", "--yes", code=KILLED, fault="child.planned=kill")
+    assert "drover run 1" in s.subject("erase", "id=1", "--yes", code=REFUSED)
+    s.sql("INSERT INTO slips VALUES (2, 1);")
+    s.drover("run", "1")
+    assert (s.rows("payers"), s.rows("slips", "payer = 1"), s.certificate()["masked"]) == ([], [], 2)
+
+
+@case("postgres")
+def values_come_from_arrays_json_and_pairs_in_any_type(s):
+    token = "00112233-4455-6677-8899-aabbccddeeff"
+    s.sql(f"""CREATE SCHEMA "Other";
+        CREATE TABLE accounts (tenant int, id int, token uuid, files int[], prefs jsonb, PRIMARY KEY (tenant, id));
+        CREATE TABLE "Other".files (id int PRIMARY KEY); CREATE TABLE devices (id text PRIMARY KEY);
+        CREATE TABLE keys (id int PRIMARY KEY, token bytea);
+        CREATE TABLE notes (id int, tenant int, account int, is_own bool, PRIMARY KEY (id, tenant))
+            PARTITION BY HASH (tenant);
+        CREATE TABLE notes_all PARTITION OF notes FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+        INSERT INTO accounts VALUES (1, 2, '{token}', '{{1,NULL,2}}', '{{"on": [{{"id": "a"}}, {{"id": ""}}]}}'),
+                                    (2, 1, '{token}', NULL, NULL), (1, 1, NULL, '{{3}}', NULL);
+        INSERT INTO "Other".files VALUES (1), (2), (3); INSERT INTO devices VALUES ('a'), (''), ('b');
+        INSERT INTO keys VALUES (1, '\\x{token.replace("-", "")}'), (2, '');
+        INSERT INTO notes VALUES (1, 1, 2, true), (2, 2, 1, true), (3, 1, 1, true), (4, 1, 2, false);""")
+    s.write_map("""
+      accounts: {store: db, find: {token: token}}
+      files: {store: db, table: Other.files, find: {id: accounts.files}}
+      devices: {store: db, find: {id: accounts.prefs.on.id}}
+      keys: {store: db, find: {token: accounts.token}}
+      notes: {store: db, find: {tenant: accounts.tenant, account: accounts.id}, when: {is_own: true}}""", "[token]")
+    s.erase_and_undo([f"token={token.upper()}"],
+                     {"accounts": "1", '"Other".files': "3", "devices": " b", "keys": "2", "notes": "3 4"})
+
+
+def shared(found):
+    return {place["place"]: place["shared"] for place in found["places"] if place["shared"]}
+
+
+FORUM = f"""CREATE TABLE users (id int PRIMARY KEY, email varchar(40), invited_by int, {refers("invited_by", "users")});
+    CREATE TABLE topics (id int PRIMARY KEY, user_id int NOT NULL, editor_id int, body varchar(20),
+                         {refers("user_id", "users")}, {refers("editor_id", "users")});
+    CREATE TABLE replies (id int PRIMARY KEY, topic_id int NOT NULL, user_id int NOT NULL, body varchar(20),
+                          {refers("topic_id", "topics", "ON DELETE CASCADE")}, {refers("user_id", "users")});
+    CREATE TABLE follows (id int PRIMARY KEY, fan int NOT NULL, star int NOT NULL,
+                          {refers("fan", "users")}, {refers("star", "users")});
+    CREATE TABLE letters (id int PRIMARY KEY, sender int NOT NULL, receiver int NOT NULL, body varchar(20),
+                          {refers("sender", "users")}, {refers("receiver", "users")});
+    INSERT INTO users VALUES (1, 'ann@x', NULL), (2, 'bob@x', 1), (3, 'cy@x', NULL), (4, 'di@x', NULL);
+    INSERT INTO topics VALUES (1, 1, 2, 'of ann'), (2, 2, 1, 'of bob');
+    INSERT INTO replies VALUES (1, 1, 1, 'of ann'), (2, 2, 1, 'of ann'); INSERT INTO follows VALUES (1, 3, 1);"""
+
+
+def drop(s, tables):
+    s.sql("".join(f"DROP TABLE {table};" for table in tables.split()))
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_mention_is_cleared_and_rows_of_others_need_a_decision(s):
+    s.sql(FORUM)
+    users = "\n  users:\n    store: db\n    find: {email: email}\n    "
+    s.write_map(users + "children: {topics: delete, replies: delete}")
+    assert "of bob" not in s.subject("export", "email=ann@x")
+    assert json.loads(s.subject("erase", "email=ann@x", "--dry-run", "--json", "--quiet"))["layout"]["others"] == 2
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "follows": ""})
+
+    s.sql("INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');")
+    assert shared(s.find("email=ann@x")) == {"replies": 1, "letters": 1}
+    report = s.subject("export", "email=ann@x")
+    assert "of bob" not in report and "to di" not in report
+    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
+    s.write_map(users + "shared: erase")
+    report = s.subject("export", "email=ann@x")
+    assert "of bob" not in report and "to di" in report
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "letters": ""})
+
+    s.write_map(users + "shared: erase\n    children: {letters: {owners: receiver}}")
+    assert "owners" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)  # a mention that cannot be NULL
+    s.sql("UPDATE letters SET receiver = 1;")
+    s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "letters": ""})
+    s.write_map(users + "owners: invited_by\n    children: {replies: {shared: erase}}")
+    assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)
+    s.write_map(users + "owners: invited_by\n    shared: erase")
+    s.erase_and_undo(["email=ann@x"], {"users": "3 4", "topics": ""})
+    drop(s, "letters follows replies topics users")
+
+
+@case("sqlite", "mariadb", long=ALL)
+def a_mask_of_mentions_clears_only_the_column_that_names_the_person(s):
+    s.sql(f"""CREATE TABLE agents (id int PRIMARY KEY); INSERT INTO agents VALUES (1), (2);
+        CREATE TABLE tickets (id int PRIMARY KEY, assigned_to int, closed_by int, body varchar(20),
+                              {refers("assigned_to", "agents")}, {refers("closed_by", "agents")});
+        CREATE TABLE pages (id int PRIMARY KEY, made_by int, changed_by int, body varchar(20));
+        INSERT INTO tickets VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');
+        INSERT INTO pages VALUES (1, 1, 2, 'of others'), (2, 2, 1, 'of others');""")
+    s.write_map("""
+      agents: {store: db, find: {id: id}, children: {tickets: {mask: {assigned_to: null}}}}
+      pages: {store: db, find: [{made_by: agents.id}, {changed_by: id}], mask: {made_by: null, changed_by: null}}""")
+    assert "of others" not in s.subject("export", "id=1")
+    s.subject("erase", "id=1", "--yes")
+    assert s.rows("tickets", "assigned_to IS NULL AND closed_by = 2", "id") == ["1"]
+    assert s.rows("tickets", "assigned_to = 2 AND closed_by IS NULL", "id") == ["2"]
+    assert s.rows("pages", "made_by IS NULL AND changed_by = 2", "id") == ["1"]
+    assert s.rows("pages", "made_by = 2 AND changed_by IS NULL", "id") == ["2"]
+
+
+@case("sqlite", "postgres", long=ALL)
+def what_others_share_stays_until_the_map_decides(s):
+    s.sql(f"""CREATE TABLE sites (id int PRIMARY KEY); INSERT INTO sites VALUES (1), (2), (3);
+        CREATE TABLE clients (id int PRIMARY KEY, email varchar(40), site int, avatar varchar(20),
+                              {refers("site", "sites")});
+        CREATE TABLE sales (id int PRIMARY KEY, client_id int, email varchar(40), ship_to int,
+                            {refers("ship_to", "sites")});
+        CREATE TABLE carts (id int PRIMARY KEY, client_id int); CREATE TABLE images (id varchar(20) PRIMARY KEY);
+        INSERT INTO clients VALUES (1, 'ann@x', 1, 'default'), (2, 'bob@x', 2, 'default'), (3, 'cy@x', 3, 'cy');
+        INSERT INTO sales VALUES (1, 0, 'ann@x', NULL), (2, 0, 'guest@x', NULL), (3, 2, 'ann@x', 1), (4, 3, 'x', 3);
+        INSERT INTO carts VALUES (1, 0), (2, 1), (3, 2); INSERT INTO images VALUES ('default'), ('cy');""")
+    places = """
+      clients: {store: db, find: [{email: email}, {id: id}]}
+      sales: {store: db, find: [{client_id: clients.id}, {email: email}], mentions: ship_to}
+      sites: {store: db, find: {id: clients.site}}
+      carts: {store: db, find: [{client_id: id}, {client_id: sales.client_id}]}
+      images: {store: db, find: {id: clients.avatar}%s}"""
+    s.write_map(places % "")
+    found = s.find("id=1")
+    assert shared(found) == {"sales": 1, "sites": 1, "carts": 1, "images": 1} and found["others"] == 1
+    assert shared(s.find("id=0", "email=guest@x")) == {"carts": 1}
+    s.erase_and_undo(["id=1"], {"clients": "2 3", "sales": "2 3 4", "sites": "1 2 3", "carts": "1 3",
+                                "images": "cy default"})
+    s.erase_and_undo(["id=3"], {"clients": "1 2", "sales": "1 2 3", "sites": "1 2", "images": "default"})
+    s.erase_and_undo(["id=1", "id=2"], {"sales": "2 4", "sites": "3", "carts": "1", "images": "cy"})
+    s.write_map(places % ", shared: erase")
+    s.erase_and_undo(["id=1"], {"images": "cy"})
+
+
+@case("sqlite", long=ALL)
+def a_line_is_one_person_and_gets_the_identities_of_their_row(s):
+    s.sql("""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE mails (id int PRIMARY KEY, email varchar(40));
+        INSERT INTO members VALUES (1, 'ann@m'), (2, 'family@m'), (3, 'family@m'), (4, NULL);
+        INSERT INTO mails VALUES (1, 'ANN@m'), (2, 'family@m');""")
+    s.write_map("""
+      members: {store: db, find: [{email: email}, {id: id}]}
+      mails: {store: db, find: {email: {from: email, ignore_case: true}}}""")
+    for words in (["email=family@m"], ["email=ann@m", "id=2"]):
+        for verb in ("find", "export"):
+            s.subject(verb, *words, code=REFUSED)
+        s.subject("erase", *words, "--yes", code=REFUSED)
+    found = s.find("email=family@m", "email=ann@m")
+    assert (found["refused"], found["found"], found["not_found"]) == ([1], 1, [])
+    assert s.erase_and_undo(["id=1"], {"members": "2 3 4", "mails": "2"})["verified"]
+    assert s.erase_and_undo(["id=4"], {"members": "1 2 3"})["verified"]
+    assert not s.erase_and_undo(["id=2"], {"members": "1 3 4", "mails": "1 2"})["verified"]
+    s.erase_and_undo(["id=2", "id=3"], {"members": "1 4", "mails": "1"})
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_map_names_relations_json_paths_and_several_types(s):
+    s.sql(f"""CREATE TABLE patrons (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE loans (id int PRIMARY KEY, patron int, lent_by int);
+        CREATE TABLE events (id int PRIMARY KEY, data {"text" if s.kind == "sqlite" else "json"});
+        CREATE TABLE stars (id int PRIMARY KEY, kind varchar(9), target int);
+        INSERT INTO patrons VALUES (1, 'zoë@x'), (2, 'bob@x'); INSERT INTO loans VALUES (1, 1, 2), (2, 2, 1);
+        INSERT INTO events VALUES (1, '{{"to": [{{"email": "zoë@x"}}]}}'), (2, '{{"from": {{"email": "zoë@x"}}}}');
+        INSERT INTO stars VALUES (1, 'User', 1), (2, 'Admin', 1), (3, 'Post', 1);""")
+    s.write_map("""
+      patrons:
+        store: db
+        find: {id: id}
+        children:
+          loans: {owners: patron, relations: [{column: patron, of: patrons}, {column: lent_by, of: patrons}]}
+      events: {store: db, find: {data.to.email: patrons.email}}
+      stars: {store: db, find: {target: patrons.id}, when: {kind: [User, Admin]}}""")
+    facts = s.erase_and_undo(["id=1"], {"patrons": "2", "loans": "2", "events": "2", "stars": "3"})
+    assert facts["references_cleared"] == 1
+
+
+@case("sqlite")
+def no_second_way_leads_to_somebody_elses_row(s):
+    s.sql("""CREATE TABLE guests (id int PRIMARY KEY, email text, flat int REFERENCES flats);
+        CREATE TABLE flats (id int PRIMARY KEY, guest_id int NOT NULL REFERENCES guests);
+        CREATE TABLE staff (id int PRIMARY KEY, email text);
+        CREATE TABLE gifts (id int PRIMARY KEY, guest_id int REFERENCES guests ON DELETE SET NULL, email text);
+        INSERT INTO guests VALUES (1, 'a@g', NULL), (2, 'b@g', 5), (3, 'c@g', 5); INSERT INTO flats VALUES (5, 2);
+        INSERT INTO staff VALUES (1, 'boss@g'); INSERT INTO gifts VALUES (1, 2, 'a@g'), (2, NULL, 'a@g');""")
+    s.write_map("""
+      guests: {store: db, find: [{email: email}, {id: id}]}
+      staff: {store: db, find: [{email: email}, {id: id}]}
+      gifts: {store: db, find: {email: email}}
+      flats: {store: db, find: {id: guests.flat}, shared: keep}""")
+    s.erase_and_undo(["email=a@g"], {"guests": "2 3", "staff": "1", "gifts": "1"})
+    s.subject("erase", "email=b@g", "--yes", code=REFUSED)
+
+
+def purge(s, table, where, *options):
+    s.drover("sql", "purge", "--url", s.url, "--table", table, "--where", where, "--allow-scan", "--yes", *options)
+
+
+@case("sqlite", "postgres", long=ALL)
+def an_older_archive_gives_a_mention_back_as_null_and_outlasts_the_erasure(s):
+    s.sql(f"""CREATE TABLE clerks (id int PRIMARY KEY); INSERT INTO clerks VALUES (1), (2);
+        CREATE TABLE cases (id int PRIMARY KEY, assigned_to int, {refers("assigned_to", "clerks")});
+        INSERT INTO cases VALUES (1, 1), (2, 1), (3, 1), (4, 2), (5, 2);""")
+    s.write_map("\n  clerks: {store: db, find: {id: id}, children: {cases: {mentions: assigned_to}}}")
+    purge(s, "cases", "id < 3")
+    purge(s, "cases", "id < 5", "--with-children")
+    number = json.JSONDecoder().raw_decode(s.subject("erase", "id=1", "--yes", "--json"))[0]["id"]
+    s.drover("archive", "find", "--table", "cases", "--key", "4")
+    s.drover("subject", "finalize", str(number), "--yes")
+    for operation in "21":
+        s.drover("rollback", operation, "--yes")
+    assert s.rows("cases", "assigned_to IS NULL", "id") == ["1", "2", "3"] and len(s.rows("cases")) == 5
+
+
+@case("sqlite")
+def a_repeated_request_changes_nothing_and_archives_lead_to_live_rows(s):
+    s.sql("""CREATE TABLE students_old (id int PRIMARY KEY, email text);
+        CREATE TABLE marks (id int PRIMARY KEY, of_id int);
+        INSERT INTO students_old VALUES (1, 'a@s'), (2, 'b@s'), (3, 'c@s'); INSERT INTO marks VALUES (1, 1), (2, 2);""")
+    s.write_map("""
+      pupils: {store: db, table: students_old, find: [{email: email}, {id: id}]}
+      marks: {store: db, find: {of_id: pupils.id}}""")
+    for _ in range(2):
+        s.subject("erase", "email=a@s", "--yes")
+    s.drover("rollback", "1", "--yes")
+    assert (len(s.rows("students_old")), len(s.rows("marks"))) == (3, 2)
+    purge(s, "students_old", "id < 3")
+    s.sql("INSERT INTO students_old VALUES (2, 'new@s');")
+    s.subject("erase", "email=a@s", "email=b@s", "--yes")
+    assert s.rows("marks", columns="id") == ["2"]  # that id has a new owner
+
+
+@case("sqlite")
+def a_reused_id_is_not_the_same_person(s):
+    s.sql("""CREATE TABLE pupils (id int PRIMARY KEY, email text);
+        CREATE TABLE essays (id int PRIMARY KEY, pupil_id int REFERENCES pupils);
+        INSERT INTO pupils VALUES (1, 'other@p'), (2, 'first@p'); INSERT INTO essays VALUES (1, 2);""")
+    s.write_map("\n  pupils: {store: db, find: [{email: email}, {id: id}]}")
+    purge(s, "pupils", "id = 2", "--with-children")
+    s.sql("INSERT INTO pupils VALUES (2, 'second@p');")
+    s.subject("erase", "id=2", "--yes")
+    s.drover("rollback", "1", "--yes")
+    s.subject("replay", "--yes")
+    assert (s.rows("pupils", "id = 2", "email"), len(s.rows("essays"))) == (["first@p"], 1)
+
+
+@case("sqlite")
+def a_wrong_map_is_refused_with_its_line(s):
+    s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")
+    for place in ("{store: nowhere, find: {id: id}}", "{store: db, find: {nothing: id}}", "{store: db}",
+                  "{store: db, table: nothing, find: {id: id}}", "{store: db, find: {id: t.nothing}}",
+                  "{store: db, find: {id: phone}}", "{store: db, find: {id: u.id}}", "{store: db, find: {}}",
+                  "{store: db, find: {id: {t.id}}}", "{store: db, find: {id: id}, action: keep}",
+                  "{store: db, find: {id: id}, action: mask}", "{store: db, find: {id: id}, mask: {nothing: null}}",
+                  "{store: db, find: {id: id}, children: {c: {table: t}}}", "{store: db, find: {id: '{id}-{t.id}'}}",
+                  "{store: r, patterns: 'user:{id}*'}", "{store: r, patterns: '*{id}'}", "{store: r, keys: plain}",
+                  "{store: r, patterns: 'u:{id}?:*'}", "{store: r, keys: '{t.id}{t.email}'}", "{store: r, keys: '{id'}",
+                  "{store: 's3://b', prefixes: 'u/{id}-'}", "{store: r, keys: '{id}', mask: {a: null}}",
+                  "{store: db, find: {id: id}, owners: nothing}", "{store: db, find: {id: id}, shared: perhaps}",
+                  "{store: db, find: {id: id}, relations: [{column: id, of: t, references: [id, email]}]}",
+                  "{store: r, keys: '{id}', mentions: a}"):
+        s.write_map(f"\n  t: {{store: db, find: {{id: id}}}}\n  u: {place}")
+        assert f"{s.map}:5:" in s.subject("erase", "id=1", "--yes", code=INPUT), place
+    assert not pathlib.Path(s.data, "certificates").exists()
+
+
+@case("sqlite")
+def a_list_is_read_as_saved_and_no_message_shows_a_value(s):
+    s.sql("CREATE TABLE listed (id int PRIMARY KEY, email text); INSERT INTO listed VALUES (1, 'a@x'), (2, 'b@x');")
+    s.write_map("\n  listed: {store: db, find: [{email: email}, {id: id}]}")
+    people = pathlib.Path(s.data + ".csv")
+    for text, words in (("email\na@x\n\nb@x\nemail\n", ()), (" a@x \r\nb@x", ("--identity", "email")),
+                        ("Email Address\na@x\nb@x\n", ()),
+                        ('Leavers\n\nName,ID,E-Mail\n"A, B",1,\nC,,b@x\n', ()), ("\ufeffsep=;\nid;x\n1;\n2;\n", ())):
+        people.write_text(text)
+        found = s.find("--people-from", str(people), *words)
+        assert (found["people"], found["found"]) == (2, 2), text
+    for text in ("", "email\n", "secret@x\n", "id,email\n1,secret@x,y\n", "id\n1.2E+15\n", "id\n1.0\n",
+                 'email\n"secret@x\n', "id,x\n,1\n"):
+        people.write_text(text)
+        assert "secret" not in s.subject("find", "--people-from", str(people), code=INPUT), text
+    for words, code in (((), USAGE), (("secret@x",), USAGE), (("phone=secret",), INPUT), (("email=",), INPUT),
+                        (("email=secret@x", "--note", "for Secret@x"), INPUT)):
+        assert "secret" not in s.subject("erase", *words, "--yes", code=code).lower(), words
+
+
+@case("sqlite")
+def a_client_needs_no_map_when_its_daemon_has_one(s):
+    s.sql("CREATE TABLE served (id int PRIMARY KEY); INSERT INTO served VALUES (1), (2);")
+    s.write_map("\n  served: {store: db, find: {id: id}}")
+    s.drover("subject", "erase", "id=1", "--yes", code=INPUT)
+    folder = pathlib.Path(s.data + "-daemon")
+    folder.mkdir(mode=0o700)
+    shutil.copy(s.map, folder / "subject-map.yaml")
+    with serving("--data", folder) as daemon:
+        s.drover("subject", "erase", "id=1", "--yes", "--server", daemon.url, "--server-wait", "2m")
+    assert s.rows("served") == ["2"]
+
+
+def open_site(kind, folder):
+    return SubjectSite(kind, f"{folder}/{kind}")
+
+
+sys.exit(run_cases(open_site))
