@@ -11,6 +11,12 @@ struct search {
     json_t *found;
 };
 
+static void dr_auto_search(struct search *s)
+{
+    json_decref(s->asked);
+    json_decref(s->found);
+}
+
 static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t count,
                                struct dr_err *err)
 {
@@ -58,16 +64,11 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,
                                        struct dr_err *err)
 {
-    struct search s = {q, json_object(), json_array()};
-    enum dr_code rc = dr_each_unsettled_op(q, look_at_op, &s, err);
-    if (rc == DR_OK) {
-        rc = dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
-                            json_incref(s.found),
-                            "do not drop these tables, which may hold the only copy of their rows; "
-                            "finish the purge with drover run OPERATION, or roll it back",
-                            err);
-    }
-    json_decref(s.asked);
-    json_decref(s.found);
-    return rc;
+    DR_AUTO(search) struct search s = {q, json_object(), json_array()};
+    DR_TRY(dr_each_unsettled_op(q, look_at_op, &s, err));
+    return dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
+                          json_incref(s.found),
+                          "do not drop these tables, which may hold the only copy of their rows; "
+                          "finish the purge with drover run OPERATION, or roll it back",
+                          err);
 }

@@ -71,8 +71,11 @@ enum dr_code dr_session_health(const struct dr_session *s, const char *node, str
                                struct dr_err *err)
 {
     *out = (struct dr_health){0};
-    return is_for_runner(s, NULL) ? s->runner->health(s->impl, node, out, err)
-                                  : dr_store_health(s->store, node, out, err);
+    if (!is_for_runner(s, NULL)) {
+        return dr_store_health(s->store, node, out, err);
+    }
+    out->is_ok = s->runner->health == NULL;
+    return out->is_ok ? DR_OK : s->runner->health(s->impl, node, out, err);
 }
 
 enum dr_code dr_session_check(const struct dr_session *s, const char *node, const char *text,

@@ -37,7 +37,8 @@ struct dr_runner {
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);
     void (*close)(void *impl);
-    /* As dr_store_survey_spec and dr_store_health. Called only where the operation has no store. */
+    /* As dr_store_survey_spec and dr_store_health. Called only where the operation has no store.
+     * Without `health`, every node is healthy. */
     enum dr_code (*survey)(void *impl, const char *spec, struct dr_survey **out,
                            struct dr_err *err);
     enum dr_code (*health)(void *impl, const char *node, struct dr_health *out, struct dr_err *err);

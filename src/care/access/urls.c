@@ -186,7 +186,7 @@ static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *
     return rc;
 }
 
-static void reach_fini(struct reach *r)
+static void dr_auto_reach(struct reach *r)
 {
     dr_str_fini(&r->address);
     dr_str_fini(&r->trust);
@@ -207,7 +207,7 @@ struct comparison {
 /* `store` is the URL's entry under "stores", or NULL. */
 static void compare_url(struct comparison *x, const char *url, const json_t *store)
 {
-    struct reach own;
+    DR_AUTO(reach) struct reach own = {0};
     const char *variable = dr_json_get_text(store, "password_env"), *inner;
     json_t *ignored;
     if (url == NULL) {
@@ -233,7 +233,6 @@ static void compare_url(struct comparison *x, const char *url, const json_t *sto
     {
         compare_url(x, inner, NULL);
     }
-    reach_fini(&own);
 }
 
 static void compare_texts(struct comparison *x, json_t *j)
@@ -256,6 +255,7 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
     struct dr_yaml *policies = NULL;
     struct dr_subject_map *map = NULL;
     struct dr_err ignored = {0};
+    DR_AUTO(free)
     char *path = s->config->policies != NULL ? dr_strdup(s->config->policies)
                                              : dr_policy_default_path(dr_queue_data_dir(s->queue));
     const enum dr_code rc = dr_yaml_load(path, DR_YAML_BYTES_MAX, &policies, &ignored);
@@ -270,7 +270,6 @@ static void compare_files(const struct dr_serve *s, struct comparison *x)
     }
     dr_subject_map_destroy(map);
     dr_yaml_destroy(policies);
-    dr_free(path);
 }
 
 /* Whoever has the state's login in the state's database can give themselves any right. A default
@@ -419,26 +418,21 @@ static enum dr_code check_reach(const struct dr_command_call *c, const char *url
 static enum dr_code check_server(const struct dr_command_call *c, const char *url, bool is_named,
                                  enum dr_api_role elsewhere, struct dr_err *err)
 {
-    struct reach r;
+    DR_AUTO(reach) struct reach r = {0};
     const char *inner;
     json_t *ignored;
-    enum dr_code rc = read_reach(url, &r, err);
-    if (rc == DR_OK && is_named) {
+    DR_TRY(read_reach(url, &r, err));
+    if (is_named) {
         (void)json_object_clear(r.variables); /* the login is the store's own */
-    } else if (rc == DR_OK) {
-        rc = access_check_unnamed(c, "a URL instead of a store's name", err);
+    } else {
+        DR_TRY(access_check_unnamed(c, "a URL instead of a store's name", err));
     }
-    if (rc == DR_OK) {
-        rc = check_reach(c, url, &r, elsewhere, err);
-    }
+    DR_TRY(check_reach(c, url, &r, elsewhere, err));
     json_object_foreach(r.inner_urls, inner, ignored)
     {
-        if (rc == DR_OK) {
-            rc = access_check_url(c, inner, DR_ROLE_NONE, err);
-        }
+        DR_TRY(access_check_url(c, inner, DR_ROLE_NONE, err));
     }
-    reach_fini(&r);
-    return rc;
+    return DR_OK;
 }
 
 /* Of a named store's record, only the parameters after the name are the caller's. */
@@ -472,7 +466,7 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
 enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
                               enum dr_api_role elsewhere, struct dr_err *err)
 {
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     if (dr_named_is_name(url) || strcmp(url, DR_SHARDED_URL) == 0) {
         return DR_OK;
     }
@@ -481,15 +475,11 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
     }
     enum dr_code rc = dr_named_record(url, &record, err);
     if (record != NULL) {
-        rc = check_record(c, record, err);
-        dr_free(record);
-        return rc;
+        return check_record(c, record, err);
     }
+    DR_TRY(rc);
     const bool is_file = is_engine(url, "sqlite");
-    if (rc != DR_OK ||
-        (is_file && (rc = access_check_file(c, strchr(url, ':') + 1, err)) != DR_OK)) {
-        return rc;
-    }
+    DR_TRY(is_file ? access_check_file(c, strchr(url, ':') + 1, err) : DR_OK);
     return is_file || dr_url_engine(url) == NULL || dr_sqldb_url_is_keywords(url)
                ? check_rewritten(c, url, elsewhere, err)
                : check_server(c, url, false, elsewhere, err);

@@ -303,20 +303,18 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
                        "the URL of a store was not known when the policy file was read");
     }
     DR_TRY(dr_policy_prepare(c->rules, c->context, job, false, p, &o->place, err));
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = judge(c->queue, p, o, err)) == DR_OK &&
-        (rc = dr_plan_to_json(p->plan, false, &summary, err)) == DR_OK) {
-        o->is_nothing_due = dr_job_is_nothing_due(p);
-        o->is_counted = dr_json_get_flag(summary, "estimate_known");
-        o->held = dr_json_get_integer(summary, "held");
-        o->cutoff = time_in(summary, "cutoff");
-        o->oldest_overdue = time_in(summary, "oldest_overdue");
-        o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
-        if (o->is_nothing_due) {
-            keep_warnings(json_object_get(summary, "scope"), o);
-        }
+    DR_TRY(judge(c->queue, p, o, err));
+    DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
+    o->is_nothing_due = dr_job_is_nothing_due(p);
+    o->is_counted = dr_json_get_flag(summary, "estimate_known");
+    o->held = dr_json_get_integer(summary, "held");
+    o->cutoff = time_in(summary, "cutoff");
+    o->oldest_overdue = time_in(summary, "oldest_overdue");
+    o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
+    if (o->is_nothing_due) {
+        keep_warnings(json_object_get(summary, "scope"), o);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* A plan that could not count has passed the limit unseen, so its run pauses there. */
@@ -341,12 +339,9 @@ static enum dr_code start(struct dr_queue *q, const struct dr_prepared *p, struc
         o->failure = failure;
     }
     dr_fault_mark("policy.stored");
-    enum dr_code rc = dr_policy_check_restored(q, err); /* storing has compared the bucket's mark */
-    if (rc == DR_OK) {
-        rc = write_outcome(q, o, err);
-    }
+    DR_TRY(dr_policy_check_restored(q, err)); /* storing has compared the bucket's mark */
+    DR_TRY(write_outcome(q, o, err));
     dr_fault_mark("policy.tied");
-    DR_TRY(rc);
     if (!o->may_start) {
         dr_policy_discard_try(q, t->run_id, t->lineage, t->tries);
     }

@@ -58,7 +58,6 @@ static struct dr_policy *add_policy(struct dr_policy_set *set, const char *name,
 {
     name = dr_arena_strdup(set->arena, name);
     if (keys == NULL) {
-        json_decref(keys);
         return NULL;
     }
     DR_ARRAY_GROW_IN(set->arena, set->at, set->count, set->room);

@@ -125,18 +125,16 @@ enum dr_code dr_policy_job(const struct dr_policy *p, json_t **out, struct dr_er
     *out = NULL;
     dr_jr_init(&jr, p->keys, "policy", err);
     (void)dr_jr_string(&jr, "store", true, &store);
-    enum dr_code rc = jr.rc;
-    if (rc == DR_OK && (rc = dr_named_record(store, &record, err)) != DR_OK) {
-        dr_wrap(err, "policy.store");
-    }
-    if (rc == DR_OK) {
-        rc = make_job(p->keys, record != NULL ? record : store, out, err);
-    }
+    DR_TRY(jr.rc);
+    const enum dr_code rc = dr_named_record(store, &record, err);
     if (rc != DR_OK) {
-        json_decref(*out);
-        *out = NULL;
+        dr_wrap(err, "policy.store");
+        return rc;
     }
-    return rc;
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(make_job(p->keys, record != NULL ? record : store, &job, err));
+    *out = json_incref(job);
+    return DR_OK;
 }
 
 /* --- checking --------------------------------------------------------------------------------- */
@@ -222,17 +220,16 @@ static enum dr_code store_text(json_t *keys, json_t *kind, struct dr_arena *a, c
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *copy = json_copy(keys);
-    enum dr_code rc = json_object_set(copy, "kind", kind) != 0 ? dr_fail_text(err)
-                                                               : dr_logins_hide(copy, false, err);
-    if (rc == DR_OK && (rc = hide_in_remark(copy, "note", err)) == DR_OK) {
-        rc = hide_in_remark(copy, "description", err);
-    }
+    DR_TRY(dr_json_set(copy, "kind", json_incref(kind), err));
+    DR_TRY(dr_logins_hide(copy, false, err));
+    DR_TRY(hide_in_remark(copy, "note", err));
+    DR_TRY(hide_in_remark(copy, "description", err));
     if (json_object_get(keys, "kind") == NULL) {
         (void)json_object_del(copy, "kind");
     }
-    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(copy) : NULL;
+    DR_AUTO(free) char *text = dr_json_text_in_order(copy);
     *out = text != NULL ? dr_arena_strdup(a, text) : NULL;
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* Copies the policy's own safeguards into its job. Returns whether there were any to add. */
@@ -283,12 +280,12 @@ enum dr_code dr_policy_check_job(struct dr_policy *p, const struct dr_job_rules 
         DR_TRY(parse(rules, job, err));
     }
     DR_TRY(store_text(p->keys, json_object_get(job, "kind"), a, &p->text, err));
-    enum dr_code rc = DR_OK;
-    /* With the URL of its store, so that a name which leads elsewhere counts as an edit. */
-    if (rc == DR_OK && !is_guess && (rc = dr_logins_record_names(job, err)) == DR_OK) {
-        (void)add_safeguards(&job, p->keys);
-        add_default_limit(&job, rules);
-        rc = store_text(job, json_object_get(job, "kind"), a, &p->job, err);
+    if (is_guess) {
+        return DR_OK;
     }
-    return rc;
+    /* With the URL of its store, so that a name which leads elsewhere counts as an edit. */
+    DR_TRY(dr_logins_record_names(job, err));
+    (void)add_safeguards(&job, p->keys);
+    add_default_limit(&job, rules);
+    return store_text(job, json_object_get(job, "kind"), a, &p->job, err);
 }

@@ -170,18 +170,17 @@ enum dr_code dr_policy_foresee(struct dr_queue *q, const struct dr_job_rules *ru
                                const struct dr_context *context, const struct dr_policy *p,
                                struct dr_prepared *plan, char **why_out, struct dr_err *err)
 {
-    struct policy_verdict v = {
-        .rules = rules, .context = context, .arena = dr_arena_create(POLICY_ARENA_BYTES)};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_ARENA_BYTES);
+    struct policy_verdict v = {.rules = rules, .context = context, .arena = arena};
     struct dr_policy_rows rows = {0};
-    enum dr_code rc = dr_queue_policies(q, p->name, 0, v.arena, &rows, err);
     *why_out = NULL;
-    if (rc == DR_OK && rows.count > 0) { /* the file may not have been recorded yet */
+    DR_TRY(dr_queue_policies(q, p->name, 0, v.arena, &rows, err));
+    if (rows.count > 0) { /* the file may not have been recorded yet */
         rows.at->accepted = dr_policy_complete_job(rows.at, rows.at->accepted, v.arena);
-        rc = dr_policy_judge(q, p, rows.at, plan, &v, err);
+        DR_TRY(dr_policy_judge(q, p, rows.at, plan, &v, err));
     }
-    if (rc == DR_OK && v.cause != NULL) {
+    if (v.cause != NULL) {
         *why_out = dr_strdup(v.reason);
     }
-    dr_arena_destroy(v.arena);
-    return rc;
+    return DR_OK;
 }

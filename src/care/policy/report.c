@@ -227,13 +227,12 @@ static json_t *entry_of(struct report *r, const json_t *run)
         return entry;
     }
     const json_t *text = json_object_get(run, "text");
+    DR_AUTO(json)
     json_t *removed =
         json_pack("{s:s, s:s, s:O?, s:s?, s:s?}", "name", dr_json_get_text(run, "policy"), "state",
                   "removed", "text", text, "store", dr_json_get_text(text, "store"), "schedule",
                   dr_json_get_text(text, "schedule"));
-    entry = removed != NULL && explain(removed) ? add_entry(r, removed) : NULL;
-    json_decref(removed);
-    return entry;
+    return removed != NULL && explain(removed) ? add_entry(r, removed) : NULL;
 }
 
 /* Takes the reference to `event`. */
@@ -375,6 +374,23 @@ static json_t *report_json(struct dr_queue *q, const struct report *r, const jso
                      "legal_holds", holds);
 }
 
+static enum dr_code make_report(struct dr_queue *q, const char *from, const char *to,
+                                struct report *r, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(json) json_t *holds = NULL;
+    DR_TRY(read_period(from, to, r, err));
+    DR_TRY(dr_policy_list_explained(q, &list, err));
+    const json_t *policies = json_object_get(list, "policies");
+    for (size_t i = 0; i < json_array_size(policies); i++) {
+        DR_TRY(add_entry(r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_text(err));
+    }
+    DR_TRY(add_runs(q, r, err));
+    DR_TRY(list_holds(q, r, &holds, err));
+    *out = report_json(q, r, list, holds);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
+}
+
 enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *to, json_t **out,
                               struct dr_err *err)
 {
@@ -384,24 +400,8 @@ enum dr_code dr_policy_report(struct dr_queue *q, const char *from, const char *
                        .exceptions = json_array(),
                        .approvals = json_array(),
                        .changes = json_array()};
-    json_t *list = NULL, *holds = NULL;
     *out = NULL;
-    enum dr_code rc = read_period(from, to, &r, err);
-    if (rc != DR_OK || (rc = dr_policy_list_explained(q, &list, err)) != DR_OK) {
-        goto out;
-    }
-    const json_t *policies = json_object_get(list, "policies");
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(policies); i++) {
-        rc = add_entry(&r, json_array_get(policies, i)) != NULL ? DR_OK : dr_fail_text(err);
-    }
-    if (rc == DR_OK && (rc = add_runs(q, &r, err)) == DR_OK &&
-        (rc = list_holds(q, &r, &holds, err)) == DR_OK &&
-        (*out = report_json(q, &r, list, holds)) == NULL) {
-        rc = dr_fail_text(err);
-    }
-out:
-    json_decref(list);
-    json_decref(holds);
+    const enum dr_code rc = make_report(q, from, to, &r, out, err);
     json_decref(r.by_name);
     json_decref(r.later);
     json_decref(r.totals);

@@ -86,17 +86,16 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
 {
     const int64_t east_ms = (int64_t)query->east_minutes * 60 * 1000;
     const int64_t first = (dr_queue_now(q) + east_ms) / DR_DAY_MS - query->count + 1;
-    struct sums s = {.from = first * DR_DAY_MS - east_ms,
-                     .count = query->count,
-                     .day = dr_calloc(query->count, sizeof *s.day),
-                     .covered = json_object()};
+    DR_AUTO(free) struct day *day = dr_calloc(query->count, sizeof *day);
+    DR_AUTO(json) json_t *covered = json_object();
+    struct sums s = {
+        .from = first * DR_DAY_MS - east_ms, .count = query->count, .day = day, .covered = covered};
+    *out = NULL;
     struct dr_policy_run_filter filter = {.since = s.from, .limit = PAGE_RUNS};
     DR_AUTO(json) json_t *days = json_array();
-    enum dr_code rc = read_policies(q, query->name, &s, &filter.lineage, err);
-    if (rc == DR_OK) {
-        rc = add_runs(q, filter, &s, err);
-    }
-    for (int64_t i = 0; rc == DR_OK && s.day != NULL && i < s.count; i++) {
+    DR_TRY(read_policies(q, query->name, &s, &filter.lineage, err));
+    DR_TRY(add_runs(q, filter, &s, err));
+    for (int64_t i = 0; i < s.count; i++) {
         char text[TEXT_BYTES];
         const struct day *d = &s.day[i];
         dr_json_push(&days, json_pack("{s:s#, s:I, s:I, s:I, s:I}", "day",
@@ -104,8 +103,6 @@ enum dr_code dr_policy_days(struct dr_queue *q, const struct dr_policy_days_quer
                                       (int)sizeof "2026-01-31" - 1, "runs", d->runs, "failed",
                                       d->failed, "items", d->items, "backlog", d->backlog));
     }
-    *out = rc == DR_OK ? json_pack("{s:O}", "days", days) : NULL;
-    json_decref(s.covered);
-    dr_free(s.day);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    *out = json_pack("{s:O}", "days", days);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

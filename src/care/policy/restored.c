@@ -32,18 +32,13 @@ static enum dr_code suspend_all(struct dr_queue *q, const char *reason, struct d
 {
     struct dr_policy_rows rows = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = dr_queue_policies(q, NULL, 0, a, &rows, err);
-    DR_AUTO(free)
-    const char **names = rc == DR_OK ? dr_calloc(rows.count + 1, sizeof *names) : NULL;
-    for (size_t i = 0; names != NULL && i < rows.count; i++) {
+    DR_TRY(dr_queue_policies(q, NULL, 0, a, &rows, err));
+    DR_AUTO(free) const char **names = dr_calloc(rows.count + 1, sizeof *names);
+    for (size_t i = 0; i < rows.count; i++) {
         names[i] = rows.at[i].name;
     }
     struct dr_policy_changes all = {
         .names = names, .count = rows.count, .change = suspend, .arg = (void *)reason};
-    DR_TRY(rc);
-    if (names == NULL) {
-        return dr_fail_nomem(err);
-    }
     return dr_queue_change_policies(q, &all, err);
 }
 
@@ -57,13 +52,10 @@ enum dr_code dr_policy_find_restored(struct dr_queue *q, struct policy_restored 
     *out = (struct policy_restored){0};
     dr_custody_compare_mark(q, false); /* the bucket's is compared when a run is stored */
     DR_TRY(dr_queue_policy_fact(q, "copy", copy, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_queue_policy_fact(q, "imported", imported, err)) != DR_OK ||
-        (rc = dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, out->restored_at, err)) != DR_OK ||
-        (rc = dr_queue_policy_fact(q, "accepted_restore", accepted_at, err)) != DR_OK ||
-        (rc = dr_queue_policy_marks(q, &out->marks, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_policy_fact(q, "imported", imported, err));
+    DR_TRY(dr_queue_policy_fact(q, DR_FACT_RESTORED_AT, out->restored_at, err));
+    DR_TRY(dr_queue_policy_fact(q, "accepted_restore", accepted_at, err));
+    DR_TRY(dr_queue_policy_marks(q, &out->marks, err));
     (void)dr_parse_i64(imported, &imported_op);
     if (strcmp(out->restored_at, accepted_at) != 0) {
         out->reason = "the state is older than it was, or a copy, probably from a backup";
@@ -86,11 +78,7 @@ enum dr_code dr_policy_accept_state(struct dr_queue *q, const struct policy_rest
     }
     (void)snprintf(number, sizeof number, "%lld", (long long)found->marks.imported_op);
     DR_TRY(dr_queue_set_policy_fact(q, "imported", number, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK ||
-        (rc = dr_queue_set_policy_fact(q, "copy", found->marks.copy, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_queue_set_policy_fact(q, "copy", found->marks.copy, err));
     return dr_queue_set_policy_fact(q, "accepted_restore", found->restored_at, err);
 }
 

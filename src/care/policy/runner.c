@@ -163,16 +163,14 @@ static bool is_abandoned(const struct dr_policy_runner *r, const struct dr_polic
 
 /* --- what the queue says ---------------------------------------------------------------------- */
 
-static enum dr_code use_set(struct dr_policy_runner *r, const struct dr_policy_set *set,
-                            struct dr_err *err)
+static void use_set(struct dr_policy_runner *r, const struct dr_policy_set *set)
 {
     dr_free(r->slot);
     r->slot = set == NULL ? NULL : dr_calloc(set->count + 1, sizeof *r->slot);
-    r->set = r->slot != NULL ? set : NULL;
+    r->set = set;
     r->row_version = 0;
     r->resync_at = 0;
     r->must_refresh = true;
-    return r->set == set ? DR_OK : dr_fail_nomem(err);
 }
 
 static void take_row(struct dr_policy_runner *r, const struct dr_policy_row *row)
@@ -203,21 +201,18 @@ static enum dr_code refresh(struct dr_policy_runner *r, struct dr_err *err)
     if (version == r->queue_version && !r->must_refresh) {
         return DR_OK;
     }
+    r->queue_version = version;
+    r->must_refresh = true; /* until all has been read */
     dr_arena_reset(r->arena);
     r->open = (struct dr_policy_run_list){0};
-    enum dr_code rc = dr_policy_check_restored(q, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_settle_open(q, r->arena, &r->open, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_queue_policies(q, NULL, r->row_version, r->arena, &rows, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
+    DR_TRY(dr_policy_check_restored(q, err));
+    DR_TRY(dr_policy_settle_open(q, r->arena, &r->open, err));
+    DR_TRY(dr_queue_policies(q, NULL, r->row_version, r->arena, &rows, err));
+    for (size_t i = 0; i < rows.count; i++) {
         take_row(r, &rows.at[i]);
     }
-    r->queue_version = version;
-    r->must_refresh = rc != DR_OK;
-    return rc;
+    r->must_refresh = false;
+    return DR_OK;
 }
 
 /* --- starting --------------------------------------------------------------------------------- */
@@ -341,17 +336,15 @@ static enum dr_code start_due(struct dr_policy_runner *r, struct dr_err *err)
 
 static enum dr_code lead(struct dr_policy_runner *r, int64_t term, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (r->must_publish || term != r->term ||
         (r->resync_at != 0 && dr_mono_now() >= r->resync_at)) {
-        rc = dr_policy_watch_publish(&r->watch, &r->config, err);
-        if (rc == DR_OK) {
-            rc = use_set(r, r->watch.set, err);
-        }
-        r->must_publish = rc != DR_OK;
+        r->must_publish = true;
         r->term = term;
+        DR_TRY(dr_policy_watch_publish(&r->watch, &r->config, err));
+        use_set(r, r->watch.set);
+        r->must_publish = false;
     }
-    return rc == DR_OK && r->set != NULL ? start_due(r, err) : rc;
+    return r->set != NULL ? start_due(r, err) : DR_OK;
 }
 
 static enum dr_code daemon_round(struct dr_policy_runner *r, struct dr_err *err)
@@ -519,13 +512,10 @@ enum dr_code dr_policy_runner_start(const struct dr_policy_runner_config *c,
     dr_bell_init(&r->bell);
     (void)pthread_mutex_init(&r->mutex, NULL);
     name_holder(r);
-    enum dr_code rc = use_set(r, c->set, err);
-    if (rc == DR_OK && pthread_create(&r->thread, NULL, runner_main, r) != 0) {
-        rc = dr_fail(err, DR_NOMEM, "cannot start a thread for the policies");
-    }
-    if (rc != DR_OK) {
+    use_set(r, c->set);
+    if (pthread_create(&r->thread, NULL, runner_main, r) != 0) {
         destroy(r);
-        return rc;
+        return dr_fail(err, DR_NOMEM, "cannot start a thread for the policies");
     }
     *out = r;
     return DR_OK;

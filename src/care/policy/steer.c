@@ -120,16 +120,14 @@ enum dr_code dr_policy_steer(struct dr_queue *q, const struct dr_policy_order *o
                              struct dr_err *err)
 {
     int64_t run_id = 0;
-    dr_custody_compare_mark(q, order->verb != DR_POLICY_PAUSE);
-    enum dr_code rc = dr_policy_settle(q, err);
-    if (rc == DR_OK) {
-        rc = dr_policy_change(q, order->name, &run_id, obey, (void *)order, err);
-    }
-    if (rc == DR_OK && order->verb != DR_POLICY_RUN) {
-        dr_custody_leave_mark(q);
-    }
     if (out != NULL) {
         *out = NULL;
     }
-    return rc == DR_OK && out != NULL ? dr_policy_show(q, order->name, out, err) : rc;
+    dr_custody_compare_mark(q, order->verb != DR_POLICY_PAUSE);
+    DR_TRY(dr_policy_settle(q, err));
+    DR_TRY(dr_policy_change(q, order->name, &run_id, obey, (void *)order, err));
+    if (order->verb != DR_POLICY_RUN) {
+        dr_custody_leave_mark(q);
+    }
+    return out != NULL ? dr_policy_show(q, order->name, out, err) : DR_OK;
 }

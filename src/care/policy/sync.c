@@ -156,6 +156,7 @@ enum likeness { SAME_JOB, SAME_TARGET, LIKENESSES };
 
 static void find_predecessor(struct sync *s, struct entry *e, enum likeness likeness)
 {
+    DR_AUTO(json)
     json_t *job = likeness == SAME_TARGET ? dr_policy_parse_stored(e->policy->job) : NULL;
     for (struct entry *old = s->entry; e->accepted == NULL && old < s->entry + s->removed_count;
          old++) {
@@ -166,7 +167,6 @@ static void find_predecessor(struct sync *s, struct entry *e, enum likeness like
             e->accepted = old->row->accepted;
         }
     }
-    json_decref(job);
 }
 
 /* A new name that comes in the same edit in which another one goes may be that policy with another

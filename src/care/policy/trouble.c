@@ -76,7 +76,7 @@ static void add_head(struct dr_str *out, const char *prefix, const char *name, c
 /* They are written here and not through obs/metrics.h, whose series are few and never removed. */
 void dr_policy_metrics(struct dr_queue *q, struct dr_str *out)
 {
-    json_t *all = NULL;
+    DR_AUTO(json) json_t *all = NULL;
     if (dr_policy_list(q, &all, NULL) != DR_OK) {
         return;
     }
@@ -102,5 +102,4 @@ void dr_policy_metrics(struct dr_queue *q, struct dr_str *out)
             dr_str_addf(out, "\"} %lld\n", (long long)value);
         }
     }
-    json_decref(all);
 }

@@ -7,14 +7,6 @@
 #include "care/policy/policy_private.h"
 #include "engine/operation/show.h"
 
-enum { TIME_BYTES = 32 };
-
-static json_t *time_json(dr_wall_ms at)
-{
-    char text[TIME_BYTES];
-    return at == 0 ? json_null() : json_string(dr_wall_text(at, text, sizeof text));
-}
-
 static json_t *text_json(const char *text)
 {
     return dr_show_text_json(text != NULL && text[0] != '\0' ? text : NULL);
@@ -48,15 +40,15 @@ static json_t *run_json(const struct dr_policy_run *run, const struct dr_policy_
                           text_json(run->policy), "trigger", run->is_manual ? "manual" : "schedule",
                           "by", text_json(run->by), "status", dr_run_status_name(run->status));
     dr_json_put(&j, "succeeded", json_boolean(run->is_success));
-    dr_json_put(&j, "due_at", time_json(run->due_at));
-    dr_json_put(&j, "started_at", time_json(run->started_at));
-    dr_json_put(&j, "ended_at", time_json(run->ended_at));
+    dr_json_put(&j, "due_at", dr_json_time(run->due_at));
+    dr_json_put(&j, "started_at", dr_json_time(run->started_at));
+    dr_json_put(&j, "ended_at", dr_json_time(run->ended_at));
     dr_json_put(&j, "cause", text_json(run->cause));
     dr_json_put(&j, "code", text_json(run->code));
     dr_json_put(&j, "reason", text_json(run->reason));
     dr_json_put(&j, "operation", number_json(run->op_id, run->op_id != 0));
-    dr_json_put(&j, "cutoff", time_json(run->cutoff));
-    dr_json_put(&j, "oldest_overdue", time_json(run->oldest_overdue));
+    dr_json_put(&j, "cutoff", dr_json_time(run->cutoff));
+    dr_json_put(&j, "oldest_overdue", dr_json_time(run->oldest_overdue));
     dr_json_put(&j, "planned", number_json(run->planned, run->planned >= 0));
     dr_json_put(&j, "items", json_integer(run->items));
     dr_json_put(&j, "held", json_integer(run->held));
@@ -88,18 +80,16 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
     struct dr_policy_run_list open = {0};
     struct dr_policy_run_list runs = {0};
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(POLICY_ARENA_BYTES);
-    enum dr_code rc = dr_policy_check_restored(q, err);
     *out = NULL;
-    DR_TRY(rc);
+    DR_TRY(dr_policy_check_restored(q, err));
     DR_TRY(dr_policy_settle_open(q, a, &open, err));
-    if (rc == DR_OK && (rc = read_runs(q, query, a, &runs, err)) == DR_OK) {
-        json_t *list = json_array();
-        for (size_t i = 0; i < runs.count; i++) {
-            dr_json_push(&list, run_json(&runs.at[i], &open));
-        }
-        *out = json_pack("{s:o}", "runs", list);
+    DR_TRY(read_runs(q, query, a, &runs, err));
+    json_t *list = json_array();
+    for (size_t i = 0; i < runs.count; i++) {
+        dr_json_push(&list, run_json(&runs.at[i], &open));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    *out = json_pack("{s:o}", "runs", list);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_policy_events(struct dr_queue *q, dr_wall_ms since, json_t **out,
@@ -186,8 +176,8 @@ static json_t *approval_json(const struct dr_policy_row *row, const struct dr_po
     return json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o}", "id", a.id, "cause", a.cause,
                      "reason", text_json(a.reason), "run", number_json(last->id, a.has_run),
                      "planned", number_json(last->planned, a.has_run && last->planned >= 0),
-                     "since", time_json(row->waiting_since), "accepted", stored_json(row->accepted),
-                     "proposed", stored_json(a.job));
+                     "since", dr_json_time(row->waiting_since), "accepted",
+                     stored_json(row->accepted), "proposed", stored_json(a.job));
 }
 
 /* By the schedule, one run may fail as long as the next follows within a day. */
@@ -254,10 +244,10 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     dr_json_put(&j, "cause", text_json(row->halt));
     dr_json_put(&j, "reason", text_json(row->halt_reason));
     dr_json_put(&j, "by", text_json(row->halt_by));
-    dr_json_put(&j, "next_run_at", time_json(is_halted || !p->is_enabled ? 0 : next_at));
-    dr_json_put(&j, "last_success_at", time_json(row->success_at));
+    dr_json_put(&j, "next_run_at", dr_json_time(is_halted || !p->is_enabled ? 0 : next_at));
+    dr_json_put(&j, "last_success_at", dr_json_time(row->success_at));
     dr_json_put(&j, "last_run", last->id != 0 ? run_json(last, open) : json_null());
-    dr_json_put(&j, "oldest_overdue", time_json(has_overdue ? row->oldest_overdue : 0));
+    dr_json_put(&j, "oldest_overdue", dr_json_time(has_overdue ? row->oldest_overdue : 0));
     dr_json_put(&j, "overdue_seconds",
                 json_integer(has_overdue && now > row->overdue_since
                                  ? (now - row->overdue_since) / 1000
@@ -292,29 +282,28 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
         DR_TRY(name != NULL ? dr_queue_policy_runs(q, &newest, set->arena, &last, err)
                             : dr_queue_last_policy_runs(q, set->arena, &last, err));
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
+    for (size_t i = 0; i < rows.count; i++) {
         const struct dr_policy_run *run = &none;
         for (size_t k = 0; run == &none && k < last.count; k++) {
             run = last.at[k].lineage == rows.at[i].lineage ? &last.at[k] : run;
         }
-        if (!rows.at[i].is_removed &&
-            (rc = dr_policy_set_add_row(set, &rows.at[i], err)) == DR_OK) {
+        if (!rows.at[i].is_removed) {
+            DR_TRY(dr_policy_set_add_row(set, &rows.at[i], err));
             dr_json_push(list, policy_json(&set->at[set->count - 1], &rows.at[i], run, &open,
                                            dr_queue_now(q)));
         }
     }
-    return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
+    return *list == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *list = json_array();
-    struct dr_policy_set *set = dr_policy_set_create();
-    enum dr_code rc = list_policies(q, name, set, &list, err);
-    *out = rc == DR_OK ? json_incref(json_array_get(list, 0)) : NULL;
-    dr_policy_set_destroy(set);
-    return rc == DR_OK && *out == NULL ? dr_policy_fail_unknown(name, err) : rc;
+    DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
+    *out = NULL;
+    DR_TRY(list_policies(q, name, set, &list, err));
+    *out = json_incref(json_array_get(list, 0));
+    return *out == NULL ? dr_policy_fail_unknown(name, err) : DR_OK;
 }
 
 enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err)
@@ -322,16 +311,12 @@ enum dr_code dr_policy_list(struct dr_queue *q, json_t **out, struct dr_err *err
     char path[DR_ERR_BYTES];
     char error[DR_ERR_BYTES];
     DR_AUTO(json) json_t *list = json_array();
-    struct dr_policy_set *set = dr_policy_set_create();
-    enum dr_code rc = list_policies(q, NULL, set, &list, err);
+    DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
     *out = NULL;
-    if (rc == DR_OK) {
-        rc = dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err);
-    }
-    if (rc == DR_OK && (rc = dr_queue_policy_fact(q, POLICY_FACT_ERROR, error, err)) == DR_OK) {
-        *out = json_pack("{s:{s:o, s:o}, s:O}", "file", "path", text_json(path), "error",
-                         text_json(error), "policies", list);
-    }
-    dr_policy_set_destroy(set);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    DR_TRY(list_policies(q, NULL, set, &list, err));
+    DR_TRY(dr_queue_policy_fact(q, POLICY_FACT_PATH, path, err));
+    DR_TRY(dr_queue_policy_fact(q, POLICY_FACT_ERROR, error, err));
+    *out = json_pack("{s:{s:o, s:o}, s:O}", "file", "path", text_json(path), "error",
+                     text_json(error), "policies", list);
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -55,22 +55,21 @@ static enum dr_code recall(struct policy_watch *w, struct dr_queue *q, bool *has
                            struct dr_err *err)
 {
     struct dr_policy_rows rows = {0};
-    struct dr_policy_set *set = dr_policy_set_create();
+    DR_AUTO(policy_set) struct dr_policy_set *set = dr_policy_set_create();
     const char *path = dr_policy_whole_path(set->arena, w->path);
-    enum dr_code rc = dr_queue_policies(q, NULL, 0, set->arena, &rows, err);
-    for (size_t i = 0; rc == DR_OK && i < rows.count; i++) {
+    DR_TRY(dr_queue_policies(q, NULL, 0, set->arena, &rows, err));
+    for (size_t i = 0; i < rows.count; i++) {
         const struct dr_policy_row *row = &rows.at[i];
         *has_any_out = *has_any_out || (!row->is_removed && dr_queue_is_shared(q));
         if (!row->is_removed && strcmp(row->source, path) == 0) {
-            rc = dr_policy_set_add_row(set, row, err);
+            DR_TRY(dr_policy_set_add_row(set, row, err));
         }
     }
-    if (rc == DR_OK && set->count > 0) {
+    if (set->count > 0) {
         w->set = set;
-    } else {
-        dr_policy_set_destroy(set);
+        set = NULL;
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code dr_policy_watch_publish(struct policy_watch *w,

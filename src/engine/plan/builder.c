@@ -70,13 +70,11 @@ void *dr_plan_grow(struct dr_plan *p, void *array, size_t count, size_t item_byt
 
 int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source)
 {
-    struct dr_step_source *all =
-        source->count == 0 ? NULL : dr_plan_grow(p, p->source, p->source_count, sizeof *all);
-    if (all == NULL) {
+    if (source->count == 0) {
         return 0;
     }
-    p->source = all;
-    struct dr_step_source *added = &all[p->source_count++];
+    p->source = dr_plan_grow(p, p->source, p->source_count, sizeof *p->source);
+    struct dr_step_source *added = &p->source[p->source_count++];
     *added = *source;
     added->step.number = (int64_t)p->step_count + 1;
     p->step_count += source->count;
@@ -113,12 +111,8 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
                                   .total = c->rows_total,
                                   .warning = c->warning,
                                   .is_estimate_known = true};
-    struct dr_plan_part **all =
-        dr_plan_grow(p, p->part, p->part_count, sizeof(struct dr_plan_part *));
-    if (all != NULL) {
-        p->part = all;
-        p->part[p->part_count++] = part;
-    }
+    p->part = dr_plan_grow(p, p->part, p->part_count, sizeof(struct dr_plan_part *));
+    p->part[p->part_count++] = part;
 }
 
 void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
@@ -126,10 +120,7 @@ void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
     table.schema = table.schema != NULL ? table.schema : p->request->database;
     if (table.table != NULL && table.rows > 0) {
         p->table = dr_plan_grow(p, p->table, p->table_count, sizeof table);
-        p->table_count = p->table == NULL ? 0 : p->table_count;
-        if (p->table != NULL) {
-            p->table[p->table_count++] = table;
-        }
+        p->table[p->table_count++] = table;
     }
 }
 

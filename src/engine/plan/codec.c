@@ -10,7 +10,7 @@ enum dr_code dr_erase_spec_parse(const char *query, struct dr_arena *a, struct d
                                  struct dr_err *err)
 {
     memset(out, 0, sizeof *out);
-    json_t *j = NULL;
+    DR_AUTO(json) json_t *j = NULL;
     DR_TRY(dr_json_parse("step", query, strlen(query), &j, err));
     struct dr_jr r;
     const json_t *range = NULL;
@@ -18,35 +18,21 @@ enum dr_code dr_erase_spec_parse(const char *query, struct dr_arena *a, struct d
     dr_jr_init(&r, j, "step", err);
     (void)dr_jr_object(&r, "range", true, &range);
     (void)dr_jr_bool(&r, "archive", false, &out->with_archive);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc != DR_OK) {
-        goto out;
-    }
-    rc = dr_range_from_json(range, a, &out->range, err);
+    DR_TRY(dr_jr_finish(&r));
+    const enum dr_code rc = dr_range_from_json(range, a, &out->range, err);
     if (rc != DR_OK) {
         dr_wrap(err, "step.range");
     }
-out:
-    json_decref(j);
     return rc;
 }
 
 /* {"range": ...}, with "archive" when that is asked for. NULL if a text is not UTF-8. */
 static char *write_text(const struct dr_range *range, const bool *with_archive)
 {
-    char *text = NULL;
-    DR_AUTO(json) json_t *j = json_object();
-    json_t *inner = dr_range_to_json(range);
-    if (inner == NULL) {
-        json_decref(inner);
-        return text;
-    }
-    (void)json_object_set_new(j, "range", inner);
-    if (with_archive != NULL) {
-        (void)json_object_set_new(j, "archive", json_boolean(*with_archive));
-    }
-    text = dr_json_text(j);
-    return text;
+    DR_AUTO(json)
+    json_t *j = json_pack("{s:o, s:o*}", "range", dr_range_to_json(range), "archive",
+                          with_archive != NULL ? json_boolean(*with_archive) : NULL);
+    return dr_json_text(j);
 }
 
 char *dr_erase_spec_text(const struct dr_erase_spec *spec)
@@ -58,8 +44,8 @@ void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range 
                          struct dr_step_texts *texts)
 {
     const bool with_archive = step->rollback_query != NULL;
+    DR_AUTO(free)
     char *text = write_text(range, step->kind == DR_STEP_ERASE ? &with_archive : NULL);
     dr_str_add(&texts->query, text != NULL ? text : "");
     texts->has_failed |= text == NULL;
-    dr_free(text);
 }

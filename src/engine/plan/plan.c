@@ -100,40 +100,38 @@ static void add_analyze(struct dr_plan *p)
     }
 }
 
-static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
+static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
 {
     const char *extra = p->survey->extra;
     p->target = dr_request_target(p->request);
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
     p->scope = json_array();
-    enum dr_code rc =
-        extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err);
-    if (rc == DR_OK) {
-        dr_plan_tell_age(p);
-        rc = p->request->kind->plan(p, err);
-    }
-    if (rc == DR_OK && p->request->allow_misfits && !p->request->irreversible) {
+    DR_TRY(extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
+    dr_plan_tell_age(p);
+    DR_TRY(p->request->kind->plan(p, err));
+    if (p->request->allow_misfits && !p->request->irreversible) {
         dr_plan_add_scope(p, "misfits",
                           "rows that could not be put back are archived and purged too; a rollback "
                           "lists them as misfits until the database accepts them");
     }
-    if (rc == DR_OK && p->request->analyze && p->table_count > 0) {
+    if (p->request->analyze && p->table_count > 0) {
         add_analyze(p);
     }
-    if (rc == DR_OK) {
-        sum_up(p);
-        dr_plan_finish_scope(p, p->step_count > 0);
-        rc = p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK;
+    sum_up(p);
+    dr_plan_finish_scope(p, p->step_count > 0);
+    DR_TRY(p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK);
+    if (p->request->run_time_s > 0 && p->step_count > 0 && (p->is_atomic || !has_erase_step(p))) {
+        return dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
+                       p->target);
     }
-    if (rc == DR_OK && p->request->run_time_s > 0 && p->step_count > 0 &&
-        (p->is_atomic || !has_erase_step(p))) {
-        rc = dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
-                     p->target);
-    }
-    if (p->has_failed) {
-        return dr_fail_text(err);
-    }
-    return rc == DR_OK ? dr_plan_seal(p, err) : rc;
+    return DR_OK;
+}
+
+static enum dr_code fill_plan(struct dr_plan *p, struct dr_err *err)
+{
+    const enum dr_code rc = add_steps(p, err);
+    DR_TRY(p->has_failed ? dr_fail_text(err) : rc);
+    return dr_plan_seal(p, err);
 }
 
 enum dr_code dr_plan_make(const struct dr_request *request, const struct dr_survey *survey,

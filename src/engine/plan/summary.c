@@ -1,27 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The JSON form of a plan. A helper that returns false has met text that is not UTF-8. */
+/* The JSON form of a plan. A helper that returns NULL has met text that is not UTF-8. */
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/secret.h"
 #include "base/url.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192 };
-
-/* Sets a key to a new value; a NULL value is a failure. */
-static bool set(json_t *o, const char *key, json_t *value)
-{
-    return json_object_set_new(o, key, value) == 0; /* releases the value when it fails */
-}
-
-static bool set_text(json_t *o, const char *key, const char *text)
-{
-    return set(o, key, text == NULL ? json_null() : json_string(text));
-}
 
 /* Only a text with a URL in it is changed: "password = ..." may be a part of an SQL expression. */
 static json_t *hide_in_text(const char *text)
@@ -61,71 +51,51 @@ static json_t *hide_in_json(json_t *j)
 }
 
 /* Commands may hold the URLs of nodes, so passwords are hidden. */
-static bool set_command(json_t *o, const char *key, const char *text)
+static json_t *command_json(const char *text)
 {
-    json_t *command = NULL;
+    DR_AUTO(json) json_t *command = NULL;
     if (text == NULL || strstr(text, "://") == NULL) {
-        return set_text(o, key, text);
+        return text == NULL ? json_null() : json_string(text);
     }
-    enum dr_code rc = dr_json_parse("command", text, strlen(text), &command, NULL);
-    if (rc != DR_OK) {
-        return set(o, key, hide_in_text(text));
+    if (dr_json_parse("command", text, strlen(text), &command, NULL) != DR_OK) {
+        return hide_in_text(text);
     }
     DR_AUTO(json) json_t *clean = hide_in_json(command);
-    DR_AUTO(free) char *shown = clean == NULL ? NULL : dr_json_text_in_order(clean);
-    const bool is_set = shown != NULL && set_text(o, key, shown);
-    json_decref(command);
-    return is_set;
+    DR_AUTO(free) char *shown = dr_json_text_in_order(clean);
+    return json_string(shown);
 }
 
-static bool set_number(json_t *o, const char *key, uint64_t n)
+static json_int_t clamp(uint64_t n)
 {
-    return set(o, key, json_integer(n > INT64_MAX ? INT64_MAX : (json_int_t)n));
-}
-
-static json_t *part_json(const struct dr_plan_part *part)
-{
-    json_t *o = json_object();
-    if (set_text(o, "collection", part->collection) &&
-        set_text(o, "strategy", dr_strategy_name(part->strategy)) &&
-        set_text(o, "efficiency", dr_strategy_efficiency(part->strategy)) &&
-        set_text(o, "why", part->why) && set_text(o, "warning", part->warning) &&
-        set_number(o, "steps", part->steps) && set_number(o, "estimated", part->estimated) &&
-        set_number(o, "total", part->total) && set_number(o, "rehearsed_rows", part->rehearsed)) {
-        return o;
-    }
-    json_decref(o);
-    return NULL;
+    return n > INT64_MAX ? INT64_MAX : (json_int_t)n;
 }
 
 static json_t *parts_json(const struct dr_plan *p)
 {
     json_t *list = json_array();
     for (uint32_t i = 0; i < p->part_count; i++) {
-        if (json_array_append_new(list, part_json(p->part[i])) != 0) {
-            json_decref(list);
-            return NULL;
-        }
+        const struct dr_plan_part *part = p->part[i];
+        dr_json_push(&list,
+                     json_pack("{s:s?, s:s, s:s, s:s?, s:s?, s:I, s:I, s:I, s:I}", "collection",
+                               part->collection, "strategy", dr_strategy_name(part->strategy),
+                               "efficiency", dr_strategy_efficiency(part->strategy), "why",
+                               part->why, "warning", part->warning, "steps", clamp(part->steps),
+                               "estimated", clamp(part->estimated), "total", clamp(part->total),
+                               "rehearsed_rows", clamp(part->rehearsed)));
     }
     return list;
 }
 
 static json_t *step_json(const struct dr_plan_step *s)
 {
-    json_t *o = json_object();
-    if (set_number(o, "number", (uint64_t)s->number) &&
-        set_text(o, "kind", dr_step_kind_name(s->kind)) && set_text(o, "node", s->node) &&
-        set_number(o, "stage", s->stage) && set_number(o, "wait_for", (uint64_t)s->wait_for) &&
-        set_number(o, "rollback_wait_for", (uint64_t)s->rollback_wait_for) &&
-        set(o, "priority", json_integer(s->priority)) && set_text(o, "title", s->title) &&
-        set_command(o, "query", s->query) && set_command(o, "rollback_query", s->rollback_query) &&
-        set_command(o, "cleanup", s->cleanup) &&
-        (s->is_estimate_known ? set_number(o, "estimated", s->estimated)
-                              : set(o, "estimated", json_null()))) {
-        return o;
-    }
-    json_decref(o);
-    return NULL;
+    return json_pack("{s:I, s:s, s:s?, s:I, s:I, s:I, s:I, s:s?, s:o, s:o, s:o, s:o}", "number",
+                     (json_int_t)s->number, "kind", dr_step_kind_name(s->kind), "node", s->node,
+                     "stage", (json_int_t)s->stage, "wait_for", (json_int_t)s->wait_for,
+                     "rollback_wait_for", (json_int_t)s->rollback_wait_for, "priority",
+                     (json_int_t)s->priority, "title", s->title, "query", command_json(s->query),
+                     "rollback_query", command_json(s->rollback_query), "cleanup",
+                     command_json(s->cleanup), "estimated",
+                     s->is_estimate_known ? json_integer(clamp(s->estimated)) : json_null());
 }
 
 static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct dr_err *err)
@@ -150,11 +120,11 @@ static enum dr_code fill_step_list(const struct dr_plan *p, json_t *list, struct
 
 static bool is_rehearsed(const struct dr_plan *p)
 {
-    bool is_so = dr_json_get_integer(p->facts, "rehearsed_rows") > 0;
+    bool has_rehearsed = dr_json_get_integer(p->facts, "rehearsed_rows") > 0;
     for (uint32_t i = 0; i < p->part_count; i++) {
-        is_so = is_so || p->part[i]->rehearsed > 0;
+        has_rehearsed = has_rehearsed || p->part[i]->rehearsed > 0;
     }
-    return is_so;
+    return has_rehearsed;
 }
 
 static json_t *summary_json(const struct dr_plan *p)
@@ -164,47 +134,43 @@ static json_t *summary_json(const struct dr_plan *p)
     const struct dr_request *r = p->request;
     const char *store = r->store_url == NULL ? NULL : dr_url_redact(r->store_url, url, sizeof url);
     (void)snprintf(hash, sizeof hash, "%016" PRIx64, p->hash);
-    json_t *o = json_object();
-    if (set_text(o, "kind", r->kind_name) && set_text(o, "target", p->target) &&
-        set_text(o, "store", store) && set(o, "irreversible", json_boolean(r->irreversible)) &&
-        set_number(o, "no_return", (uint64_t)p->no_return) && set_text(o, "hash", hash) &&
-        set_number(o, "steps", p->step_count) && set_number(o, "estimated", p->estimated) &&
-        set(o, "estimate_known", json_boolean(p->is_estimate_known)) &&
-        set_number(o, "total", p->total) && set_number(o, "archive_days", r->archive_days) &&
-        set_number(o, "held", p->held) &&
-        set(o, "legal_holds",
-            p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array()) &&
-        set(o, "nothing_due", json_boolean(p->step_count == 0)) &&
-        set(o, "rehearsed", json_boolean(is_rehearsed(p))) &&
-        set(o, "scope", json_deep_copy(p->scope)) && set(o, "parts", parts_json(p))) {
-        return o;
+    json_t *o = json_pack("{s:s, s:s?, s:s?, s:b, s:I, s:s, s:I, s:I, s:b, s:I, s:I, s:I}", "kind",
+                          r->kind_name, "target", p->target, "store", store, "irreversible",
+                          r->irreversible, "no_return", (json_int_t)p->no_return, "hash", hash,
+                          "steps", clamp(p->step_count), "estimated", clamp(p->estimated),
+                          "estimate_known", p->is_estimate_known, "total", clamp(p->total),
+                          "archive_days", (json_int_t)r->archive_days, "held", clamp(p->held));
+    dr_json_put(&o, "legal_holds",
+                p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array());
+    dr_json_put(&o, "nothing_due", json_boolean(p->step_count == 0));
+    dr_json_put(&o, "rehearsed", json_boolean(is_rehearsed(p)));
+    dr_json_put(&o, "scope", json_deep_copy(p->scope));
+    dr_json_put(&o, "parts", parts_json(p));
+    if (p->is_atomic) {
+        dr_json_put(&o, "atomic", json_true());
     }
-    json_decref(o);
-    return NULL;
-}
-
-static json_t *space_json(const struct dr_plan *p)
-{
-    if (p->space_remedy == NULL) {
-        return json_null();
-    }
-    return json_pack("{s:I, s:s}", "free_bytes", (json_int_t)p->free_bytes, "remedy",
-                     p->space_remedy);
+    dr_json_put(&o, "space",
+                p->space_remedy == NULL
+                    ? json_null()
+                    : json_pack("{s:I, s:s}", "free_bytes", (json_int_t)p->free_bytes, "remedy",
+                                p->space_remedy));
+    return o;
 }
 
 enum dr_code dr_plan_to_json(const struct dr_plan *p, bool with_steps, json_t **out,
                              struct dr_err *err)
 {
     DR_AUTO(json) json_t *o = summary_json(p);
-    bool is_good = o != NULL && (!p->is_atomic || set(o, "atomic", json_true())) &&
-                   set(o, "space", space_json(p)) && dr_plan_add_age(p, o) &&
-                   (p->facts == NULL || set(o, "layout", json_incref(p->facts))) &&
-                   (p->add_details == NULL || p->add_details(p, with_steps, o)) &&
-                   (!with_steps || set(o, "step_list", json_array()));
-    enum dr_code rc = is_good ? DR_OK : dr_fail_text(err);
-    if (rc == DR_OK && with_steps) {
-        rc = fill_step_list(p, json_object_get(o, "step_list"), err);
+    *out = NULL;
+    if (o == NULL || !dr_plan_add_age(p, o) ||
+        (p->facts != NULL && json_object_set(o, "layout", p->facts) != 0) ||
+        (p->add_details != NULL && !p->add_details(p, with_steps, o))) {
+        return dr_fail_text(err);
     }
-    *out = rc == DR_OK ? json_incref(o) : NULL;
-    return rc;
+    if (with_steps) {
+        DR_TRY(dr_json_set(o, "step_list", json_array(), err));
+        DR_TRY(fill_step_list(p, json_object_get(o, "step_list"), err));
+    }
+    *out = json_incref(o);
+    return DR_OK;
 }

@@ -69,6 +69,8 @@ void dr_walk_add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
 struct dr_plan_step dr_walk_step(const struct dr_plan *p, enum dr_step_kind kind, uint32_t stage);
 void dr_walk_print_query(const struct dr_plan_step *step, const struct dr_range *range,
                          struct dr_step_texts *texts);
+/* Adds the source twice, ignoring its `step`: as erase steps, and as the steps that verify them. */
+void dr_walk_add_pairs(struct dr_plan *p, struct dr_step_source source);
 
 /* "a, b" */
 const char *dr_walk_fields_text(struct dr_plan *p, uint32_t count, const char *const *field);

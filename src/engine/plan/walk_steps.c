@@ -223,3 +223,12 @@ void dr_walk_add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count)
     }
     add_scope(p, walks, count);
 }
+
+void dr_walk_add_pairs(struct dr_plan *p, struct dr_step_source source)
+{
+    source.step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE);
+    const int64_t first_erase = dr_plan_add_steps(p, &source);
+    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
+    source.step.wait_for = first_erase;
+    (void)dr_plan_add_steps(p, &source);
+}

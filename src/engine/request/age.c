@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/words.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
@@ -54,10 +55,7 @@ static json_t *index_tenants(const struct dr_age *age)
     json_t *index = json_object();
     for (size_t g = 0; g < age->group_count; g++) {
         for (size_t i = 0; i < age->group[g].count; i++) {
-            if (json_object_set_new(index, age->group[g].tenant[i], json_integer((json_int_t)g))) {
-                json_decref(index);
-                return NULL;
-            }
+            dr_json_put(&index, age->group[g].tenant[i], json_integer((json_int_t)g));
         }
     }
     return index;

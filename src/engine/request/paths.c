@@ -74,7 +74,7 @@ static enum dr_code resolve_url(json_t *object, const char *key, struct dr_err *
     const char *file = foreign_file(url);
     DR_AUTO(secret) char *whole = file == NULL ? NULL : dr_asprintf("%s%s", DR_URL_FILE, file);
     enum dr_code rc = file == NULL ? dr_sqldb_complete_url(url, &whole, err) : DR_OK;
-    if ((file != NULL || whole != NULL)) {
+    if (file != NULL || whole != NULL) {
         DR_TRY(dr_json_set(object, key, json_string(whole), err));
     }
     return rc == DR_OK ? resolve(object, key, DR_URL_FILE, err) : rc;
@@ -96,8 +96,7 @@ static enum dr_code resolve_files(json_t *job, const char *key, struct dr_err *e
         DR_TRY(resolve(one, key, "", err));
         DR_TRY(dr_json_add(list, json_incref(json_object_get(one, key)), err));
     }
-    DR_TRY(dr_json_set(job, key, json_incref(list), err));
-    return DR_OK;
+    return dr_json_set(job, key, json_incref(list), err);
 }
 
 static const struct dr_kind *kind_of(const json_t *job)

@@ -29,16 +29,15 @@ enum dr_code dr_slices_join(const char *request, const char *slice, char **out, 
 enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, struct dr_err *err)
 {
     DR_AUTO(free) char *slice = NULL;
-    char *request = dr_request_json_text(r);
-    *out = request;
-    if (request == NULL || dr_spool_count(r->slices) == 0) {
-        return request == NULL ? dr_fail_text(err) : DR_OK;
-    }
+    DR_AUTO(free) char *request = dr_request_json_text(r);
     *out = NULL;
-    enum dr_code rc = dr_spool_read(r->slices, n, &slice, err);
-    if (rc == DR_OK) {
-        rc = dr_slices_join(request, slice, out, err);
+    if (request == NULL) {
+        return dr_fail_text(err);
     }
-    dr_free(request);
-    return rc;
+    if (dr_spool_count(r->slices) == 0) {
+        *out = dr_strdup(request);
+        return DR_OK;
+    }
+    DR_TRY(dr_spool_read(r->slices, n, &slice, err));
+    return dr_slices_join(request, slice, out, err);
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "engine/request/tuning_private.h"
 
 enum { FENCE_MS_MIN = 10, FENCE_MS_MAX = 60000 };
@@ -133,13 +134,10 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
 {
     json_t *array = json_array();
     DR_AUTO(str) struct dr_str text = {0};
-    for (uint32_t i = 0; array != NULL && i < t->quiet_count; i++) {
+    for (uint32_t i = 0; i < t->quiet_count; i++) {
         dr_str_clear(&text);
         dr_tuning_print_quiet(&t->quiet[i], &text);
-        if (json_array_append_new(array, json_string(dr_str_text(&text))) != 0) {
-            json_decref(array);
-            array = NULL;
-        }
+        dr_json_push(&array, json_string(dr_str_text(&text)));
     }
     return array;
 }
@@ -160,23 +158,18 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
         {"per_node", t->per_node},
         {"lanes", t->lanes},
     };
-    int failed = 0;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        failed |= json_object_set_new(o, rows[i].key, json_integer((json_int_t)rows[i].value));
+        dr_json_put(&o, rows[i].key, json_integer((json_int_t)rows[i].value));
     }
-    failed |= json_object_set_new(o, "priority", json_integer(t->priority));
-    failed |= json_object_set_new(o, "sleep_ratio", json_real(t->sleep_ratio));
-    failed |= json_object_set_new(o, "quiet", quiet_to_json(t));
-    failed |= json_object_set_new(o, "timezone", json_string(dr_zone_name(&t->zone)));
+    dr_json_put(&o, "priority", json_integer(t->priority));
+    dr_json_put(&o, "sleep_ratio", json_real(t->sleep_ratio));
+    dr_json_put(&o, "quiet", quiet_to_json(t));
+    dr_json_put(&o, "timezone", json_string(dr_zone_name(&t->zone)));
     if (t->fence_ms > 0) {
-        failed |= json_object_set_new(o, "fence_ms", json_integer((json_int_t)t->fence_ms));
+        dr_json_put(&o, "fence_ms", json_integer((json_int_t)t->fence_ms));
     }
     if (t->throttle_rollback) {
-        failed |= json_object_set_new(o, "throttle_rollback", json_true());
-    }
-    if (failed != 0) {
-        json_decref(o);
-        return NULL;
+        dr_json_put(&o, "throttle_rollback", json_true());
     }
     return o;
 }

@@ -58,16 +58,6 @@ static void add_options(const json_t *parts, const struct dr_form *form, json_t 
     }
 }
 
-static void add_all(json_t **object, json_t *more)
-{
-    const char *key;
-    json_t *value;
-    json_object_foreach(more, key, value)
-    {
-        dr_json_put(object, key, json_incref(value));
-    }
-}
-
 /* The schema of each key of a kind's jobs, except "kind". */
 static json_t *keys_of(const json_t *parts, const struct dr_kind *kind)
 {
@@ -85,7 +75,7 @@ static json_t *keys_of(const json_t *parts, const struct dr_kind *kind)
     if (kind->form != NULL) {
         add_options(parts, kind->form, &keys);
     }
-    add_all(&keys, json_object_get(own, "properties"));
+    (void)json_object_update(keys, json_object_get(own, "properties"));
     for (size_t i = 0; i < json_array_size(without); i++) {
         (void)json_object_del(keys, json_string_value(json_array_get(without, i)));
     }

@@ -25,7 +25,7 @@ static enum dr_code read_keys(const json_t *keys, struct dr_request *r, struct d
                        KEYS_BYTES_MAX / 1024);
     }
     job->key = dr_arena_alloc(r->arena, job->key_count * sizeof *job->key);
-    for (size_t i = 0; job->key != NULL && i < job->key_count; i++) {
+    for (size_t i = 0; i < job->key_count; i++) {
         const json_t *key = json_array_get(keys, i);
         DR_AUTO(free)
         char *text =
@@ -78,9 +78,7 @@ enum dr_code restore_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err
     (void)dr_jr_object(jr, "filter", false, &value);
     (void)dr_jr_object(jr, "options", false, &value);
     (void)dr_jr_bool(jr, "same_database", false, &job->is_same_database);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     job->has_url = r->store_url != NULL;
     job->table = table == NULL ? NULL : dr_arena_strdup(r->arena, table);
     r->database = dr_arena_printf(r->arena, "operation-%" PRId64, r->source_op);

@@ -101,29 +101,18 @@ static enum dr_code load_selection(struct restorer *x, struct dr_err *err)
 {
     struct dr_queue *q = x->context->queue;
     const char *text = NULL;
-    json_t *job = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     forget_selection(x);
-    enum dr_code rc = x->env->request(x->env->arg, &text, err);
-    if (rc == DR_OK) {
-        rc = dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_request_parse(job, "job", &x->request, err);
-    }
-    json_decref(job);
-    if (rc == DR_OK) {
-        rc = restore_open(q, x->request, &x->selection, err);
-    }
-    if (rc == DR_OK) {
-        rc = restore_select(q, x->request, &x->selection, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_secrecy_request(q, x->request->source_op, &x->source_request, err);
-    }
+    DR_TRY(x->env->request(x->env->arg, &text, err));
+    DR_TRY(dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err));
+    DR_TRY(dr_request_parse(job, "job", &x->request, err));
+    DR_TRY(restore_open(q, x->request, &x->selection, err));
+    DR_TRY(restore_select(q, x->request, &x->selection, err));
+    DR_TRY(dr_secrecy_request(q, x->request->source_op, &x->source_request, err));
     json_decref(x->selection.choice.counts);
     x->selection.choice.counts = NULL;
-    x->op_id = rc == DR_OK ? x->lease->op_id : 0;
-    return rc;
+    x->op_id = x->lease->op_id;
+    return DR_OK;
 }
 
 static enum dr_code check_source(struct restorer *x, struct dr_err *err)
@@ -164,27 +153,20 @@ static enum dr_code amend(struct restorer *x, bool is_done, struct dr_err *err)
     char note[DR_REASON_BYTES];
     const int64_t source = x->selection.source.id;
     const bool is_copy = x->selection.choice.aim.is_copy;
+    DR_AUTO(json)
     json_t *entry = json_pack(
         "{s:I, s:s, s:s, s:s, s:o}", "operation", (json_int_t)x->op_id, "at",
         dr_wall_text(dr_wall_now(), when, sizeof when), "to", is_copy ? "a copy" : "their tables",
         "selected", dr_json_get_text(x->command, "rows"), "restored",
         is_done ? json_integer((json_int_t)x->lease->mark.done) : json_null());
-    enum dr_code rc = entry == NULL
-                          ? dr_fail_text(err)
-                          : dr_certificate_amend(x->env->queue, source, entry, is_copy, err);
-    if (rc == DR_OK) {
-        rc = amend_erasure(x, entry, is_done, err);
-    }
-    json_decref(entry);
-    if (rc == DR_OK) {
-        rc = dr_custody_record_certificate(x->context->queue, &x->selection.source, err);
-    }
+    DR_TRY(entry == NULL ? dr_fail_text(err)
+                         : dr_certificate_amend(x->env->queue, source, entry, is_copy, err));
+    DR_TRY(amend_erasure(x, entry, is_done, err));
+    DR_TRY(dr_custody_record_certificate(x->context->queue, &x->selection.source, err));
     (void)snprintf(note, sizeof note, "operation %" PRId64 " %s from this archive: %.400s",
                    x->op_id, is_copy ? "copies" : "restores", dr_json_get_text(x->command, "rows"));
     dr_fault_mark("restore.amended");
-    return rc == DR_OK && !is_done
-               ? dr_queue_note(x->context->queue, source, DR_NOTE_PLAIN, note, err)
-               : rc;
+    return !is_done ? dr_queue_note(x->context->queue, source, DR_NOTE_PLAIN, note, err) : DR_OK;
 }
 
 /* Starts again if the node may have lost what was restored. */
@@ -332,11 +314,10 @@ static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
 {
     struct dr_step_report frame = {0};
     const int64_t step_id = find_source_step(x);
-    enum dr_code rc = DR_OK;
     if (step_id == 0) {
-        rc = check_epoch(x, err);
+        DR_TRY(check_epoch(x, err));
         report->is_done = find_source_step(x) == 0;
-        return rc == DR_OK && report->is_done ? amend(x, true, err) : rc;
+        return report->is_done ? amend(x, true, err) : DR_OK;
     }
     if (x->run == NULL) {
         DR_TRY(begin_source_step(x, step_id, err));

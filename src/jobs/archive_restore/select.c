@@ -205,14 +205,14 @@ static enum dr_code choose_items(struct restore_selection *s, json_t *owners, st
     struct dr_choice *c = &s->choice;
     const struct dr_archived_row *row = NULL;
     size_t at = 0;
-    DR_TRY(dr_rows_next(s->rows, &row, err));
-    enum dr_code rc = DR_OK;
-    for (; rc == DR_OK && row != NULL; rc = dr_rows_next(s->rows, &row, err)) {
+    for (;;) {
+        DR_TRY(dr_rows_next(s->rows, &row, err));
+        if (row == NULL) {
+            return DR_OK;
+        }
         const struct dr_archived_position *p = &row->position;
         bool is_chosen = true;
-        if (s->has_groups && (rc = join_group(s, row, owners, &is_chosen, err)) != DR_OK) {
-            return rc;
-        }
+        DR_TRY(s->has_groups ? join_group(s, row, owners, &is_chosen, err) : DR_OK);
         if (!is_chosen) {
             continue;
         }
@@ -229,7 +229,6 @@ static enum dr_code choose_items(struct restore_selection *s, json_t *owners, st
         s->table = s->has_groups ? s->table : row->table;
         dr_choice_add_item(c, p->step_id, p->frame, p->item);
     }
-    return rc;
 }
 
 static enum dr_code check_matches(const struct dr_request *r, struct restore_selection *s,
@@ -259,18 +258,16 @@ static enum dr_code choose(const struct dr_request *r, struct restore_selection 
         s->step[i].items = 0;
     }
     DR_TRY(start_query(r, s, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = choose_items(s, owners, err)) != DR_OK ||
-        (rc = check_matches(r, s, err)) != DR_OK || s->attached == NULL) {
-        return rc;
+    DR_TRY(choose_items(s, owners, err));
+    DR_TRY(check_matches(r, s, err));
+    if (s->attached == NULL) {
+        return DR_OK;
     }
-    rc = dr_rows_select(s->rows, &(struct dr_rows_query){.table = s->attached}, err);
-    if (rc == DR_OK) {
-        rc = choose_items(s, owners, err);
-    }
+    DR_TRY(dr_rows_select(s->rows, &(struct dr_rows_query){.table = s->attached}, err));
+    DR_TRY(choose_items(s, owners, err));
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
     s->choice.minds_damage |= gaps.damaged_frames + gaps.damaged_items > 0;
-    return rc;
+    return DR_OK;
 }
 
 /* Without children, whole steps are the rows of a table, and nothing need be read. */
@@ -278,7 +275,7 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
                             struct restore_selection *s, struct dr_err *err)
 {
     const struct restore_job *job = r->details;
-    enum dr_code rc = list_steps(q, s, err);
+    DR_TRY(list_steps(q, s, err));
     for (uint32_t i = 0; i < dr_rows_table_count(s->rows); i++) {
         const struct dr_archived_table *t = dr_rows_table_at(s->rows, i);
         if (dr_rows_find_attached(s->rows, t) != NULL) {
@@ -294,37 +291,38 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     s->lacks_attached = is_apart && dr_rows_find_attached(s->rows, s->table) != NULL;
     s->choice.is_partial =
         has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
-    if (rc == DR_OK && s->choice.is_partial) {
+    if (s->choice.is_partial) {
         DR_AUTO(json) json_t *owners = json_object();
-        rc = choose(r, s, owners, err);
+        DR_TRY(choose(r, s, owners, err));
     }
     if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
         s->table = dr_rows_table_at(s->rows, 0);
     }
-    return rc == DR_OK ? keep_wanted_steps(s, err) : rc;
+    return keep_wanted_steps(s, err);
+}
+
+static enum dr_code sample_rows(const struct dr_request *r, struct restore_selection *s,
+                                struct dr_sample *sample, struct dr_err *err)
+{
+    const struct restore_job *job = r->details;
+    DR_TRY(restore_open(job->context->queue, r, s, err));
+    DR_TRY(dr_erasure_sift(job->context->queue, &s->source, s->rows, err));
+    const bool is_whole = job->table == NULL && !has_condition(r);
+    const uint32_t count = is_whole ? dr_rows_table_count(s->rows) : 1;
+    for (uint32_t i = 0; i < count && dr_sample_begin_table(sample, count) > 0; i++) {
+        s->table = is_whole ? dr_rows_table_at(s->rows, i) : s->table;
+        DR_TRY(start_query(r, s, err));
+        DR_TRY(dr_sample_add_rows(sample, s->rows, err));
+    }
+    return DR_OK;
 }
 
 /* Shows the chosen rows, without their children. */
 enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sample,
                             struct dr_err *err)
 {
-    const struct dr_request *r = p->request;
-    const struct restore_job *job = r->details;
     struct restore_selection s;
-    enum dr_code rc = restore_open(job->context->queue, r, &s, err);
-    if (rc == DR_OK) {
-        rc = dr_erasure_sift(job->context->queue, &s.source, s.rows, err);
-    }
-    const bool is_whole = job->table == NULL && !has_condition(r);
-    const uint32_t count = rc != DR_OK ? 0 : is_whole ? dr_rows_table_count(s.rows) : 1;
-    for (uint32_t i = 0; rc == DR_OK && i < count && dr_sample_begin_table(sample, count) > 0;
-         i++) {
-        s.table = is_whole ? dr_rows_table_at(s.rows, i) : s.table;
-        rc = start_query(r, &s, err);
-        if (rc == DR_OK) {
-            rc = dr_sample_add_rows(sample, s.rows, err);
-        }
-    }
+    const enum dr_code rc = sample_rows(p->request, &s, sample, err);
     restore_selection_fini(&s);
     return rc;
 }

@@ -48,12 +48,12 @@ static enum dr_code preview(struct surveyor *v, enum dr_restore_mode mode, struc
     enum dr_error_source place = DR_AT_STORE;
     DR_AUTO(json) json_t *result = NULL;
     dr_copy_text(rollback.op.store_url, sizeof rollback.op.store_url, r->store_url);
-    enum dr_code rc = dr_rollback_preview(&rollback, mode, &result, &place, err);
+    DR_TRY(dr_rollback_preview(&rollback, mode, &result, &place, err));
     (void)json_object_del(result, "steps"); /* these count the whole source */
     (void)json_object_del(json_object_get(result, "items"), "done");
-    DR_AUTO(free) char *text = rc == DR_OK ? dr_json_text_in_order(result) : NULL;
+    DR_AUTO(free) char *text = dr_json_text_in_order(result);
     v->job->preview = text == NULL ? NULL : dr_arena_strdup(r->arena, text);
-    return rc == DR_OK && v->job->preview == NULL ? dr_fail_text(err) : rc;
+    return v->job->preview == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* A runner counts its rows meanwhile. Whatever table a copy lacks will be created. */
@@ -223,17 +223,13 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
                   json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
                   (json_int_t)s->source.items_done, "warnings", warnings_json(v));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
-    struct dr_survey *survey = dr_calloc(1, sizeof *survey);
-    if (text != NULL) {
-        survey->arena = dr_arena_create(BLOCK_BYTES);
-        survey->database = dr_arena_strdup(survey->arena, target);
-        survey->extra = dr_arena_strdup(survey->arena, text);
-    }
-    if (survey->database == NULL || survey->extra == NULL) {
-        dr_survey_destroy(survey);
+    if (text == NULL) {
         return dr_fail_text(err);
     }
-    *out = survey;
+    struct dr_survey *survey = *out = dr_calloc(1, sizeof *survey);
+    survey->arena = dr_arena_create(BLOCK_BYTES);
+    survey->database = dr_arena_strdup(survey->arena, target);
+    survey->extra = dr_arena_strdup(survey->arena, text);
     return DR_OK;
 }
 

@@ -165,17 +165,17 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
     const char *archived = dr_rows_table_at(s->rows, 0)->shape.schema;
     struct dr_aim *aim = &s->choice.aim;
     DR_AUTO(survey) struct dr_survey *survey = NULL;
-    enum dr_code rc = job->has_url && !job->is_same_database ? read_database(r, s, err) : DR_OK;
+    DR_TRY(job->has_url && !job->is_same_database ? read_database(r, s, err) : DR_OK);
     aim->table = job->into;
-    if (rc == DR_OK && t->is_other) {
-        rc = dr_store_survey(t->store, aim->schema != NULL ? aim->schema : archived, NULL, &survey,
-                             err);
+    if (t->is_other) {
+        DR_TRY(dr_store_survey(t->store, aim->schema != NULL ? aim->schema : archived, NULL,
+                               &survey, err));
     }
     if (survey != NULL && survey->node_count > 0) {
         aim->node = dr_arena_strdup(s->arena, survey->node[0]);
     }
     t->is_other = t->is_other || (aim->schema != NULL && strcmp(aim->schema, archived) != 0);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- all stores ---- */
@@ -203,23 +203,20 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
 {
     const struct restore_job *job = r->details;
     *t = (struct restore_target){.store = store};
-    enum dr_code rc = check_engines(r, s, err);
-    if (rc == DR_OK && job->into != NULL) {
-        rc = check_into(r, s, err);
+    DR_TRY(check_engines(r, s, err));
+    if (job->into != NULL) {
+        DR_TRY(check_into(r, s, err));
     }
-    if (rc == DR_OK) {
-        rc = compare_databases(r, s, t, err);
-    }
-    if (rc == DR_OK && is_sql(r->store_url) && (t->is_other || job->into != NULL)) {
-        rc = aim_at_sql(r, s, t, err);
-    } else if (rc == DR_OK && is_engine(r->store_url, "mongodb") &&
-               dr_rows_table_count(s->rows) > 0) {
-        rc = aim_at_documents(r, s, t, err);
+    DR_TRY(compare_databases(r, s, t, err));
+    if (is_sql(r->store_url) && (t->is_other || job->into != NULL)) {
+        DR_TRY(aim_at_sql(r, s, t, err));
+    } else if (is_engine(r->store_url, "mongodb") && dr_rows_table_count(s->rows) > 0) {
+        DR_TRY(aim_at_documents(r, s, t, err));
     } else if (is_engine(r->store_url, "qdrant")) {
         s->choice.aim.table = job->into;
     }
     s->choice.aim.is_copy = t->is_other || job->into != NULL;
-    return rc;
+    return DR_OK;
 }
 
 void restore_target_close(struct restore_target *t)
@@ -281,12 +278,11 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
     dr_err_clear(err);
     const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
     const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
-    rc = dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, &t->warning, err);
-    if (rc == DR_OK && (rc = dr_sql_add_create(&create, text, err)) == DR_OK) {
-        rc = dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err);
-    }
+    DR_TRY(dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, &t->warning, err));
+    DR_TRY(dr_sql_add_create(&create, text, err));
+    DR_TRY(dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err));
     command->statement = dr_str_text(text);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code create_collection(const struct restore_target *t, const char *name,

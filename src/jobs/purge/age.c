@@ -27,7 +27,7 @@ static enum dr_code add_term(struct dr_filter *f, const struct dr_request *r, en
     }
     const struct dr_value *kept = dr_arena_memdup(r->arena, &v, sizeof v);
     f->term[f->term_count++] = (struct dr_term){r->age->column, op, 1, kept};
-    return v.type == DR_V_TEXT && v.data == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code survey_range(const struct dr_request *r, struct dr_store *store,
@@ -84,11 +84,11 @@ enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *s
     }
     /* The cutoff is a part of the steps, and a plan must keep its hash until it is confirmed. */
     dr_age_fix(r->age, r->planned_at - r->planned_at % DR_MINUTE_MS, 0);
-    enum dr_code rc = choose_type(r, store, &type, err);
+    DR_TRY(choose_type(r, store, &type, err));
     const bool is_number = type >= DR_TIME_SECONDS;
     const int64_t due[] = {dr_age_first_s(r->age, type),
                            r->age->cutoff / DR_SECOND_MS + (is_number ? 0 : WESTERNMOST_S)};
     r->age->reading =
         is_number ? dr_time_type_words(type) : "dates, by whole days that have ended in every zone";
-    return rc == DR_OK ? survey_range(r, store, &p->with_age, type, due, out, err) : rc;
+    return survey_range(r, store, &p->with_age, type, due, out, err);
 }

@@ -46,10 +46,9 @@ static enum dr_code read_filter(struct dr_jr *jr, struct dr_request *r, const js
 static enum dr_code parse_filter(struct dr_jr *jr, struct dr_request *r, const json_t *given,
                                  struct dr_err *err)
 {
-    json_t *neutral = NULL;
+    DR_AUTO(json) json_t *neutral = NULL;
     DR_TRY(read_filter(jr, r, given, &neutral, err));
     enum dr_code rc = dr_filter_parse(neutral, r->arena, &r->filter, err);
-    json_decref(neutral);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", jr->path); /* its message names the place */
     }

@@ -99,18 +99,12 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
                      "the bucket's versioning is suspended; old versions come back only after it "
                      "is enabled again");
     }
-    struct dr_step_source source = {.step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
-                                    .part = &s->part,
-                                    .arg = s,
-                                    .make = make_step};
+    struct dr_step_source source = {.part = &s->part, .arg = s, .make = make_step};
     for (uint64_t k = 0; k < c->chunk_count; k++) {
         if (c->chunk[k].rows > 0) {
             s->chosen[source.count++] = k;
         }
     }
-    const int64_t first_erase = dr_plan_add_steps(p, &source);
-    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
-    source.step.wait_for = first_erase;
-    (void)dr_plan_add_steps(p, &source);
+    dr_walk_add_pairs(p, source);
     return DR_OK;
 }

@@ -24,9 +24,7 @@ enum dr_code dr_s3_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr
     (void)dr_jr_any(jr, "before_ms", false, &ignored); /* every plan replaces these three */
     (void)dr_jr_any(jr, "planned_on", false, &ignored);
     (void)dr_jr_any(jr, "spared", false, &ignored);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     const char *url = NULL;
     if (r->store_url == NULL &&
         !dr_jr_string(jr, "store", true, &url)) { /* `locate` makes it optional */
@@ -109,13 +107,11 @@ enum dr_code dr_s3_purge_resolve(struct dr_request *r, const struct dr_survey *s
                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
-    if (rc == DR_OK) {
-        rc = dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")),
-                         err);
-    }
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
+    DR_TRY(
+        dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")), err));
     if (r->age != NULL && s->collection->rows_matched > 0) {
         dr_age_note_oldest(r->age, dr_json_get_integer(extra, "oldest_ms"), r->age->span);
     }
-    return rc;
+    return DR_OK;
 }

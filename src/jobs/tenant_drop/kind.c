@@ -12,8 +12,8 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
     DR_TRY(dr_store_survey(store, r->database, NULL, out, err));
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = dr_sql_family_survey_linked(r, store, *out, err)) != DR_OK) {
+    const enum dr_code rc = dr_sql_family_survey_linked(r, store, *out, err);
+    if (rc != DR_OK) {
         dr_survey_destroy(*out);
         *out = NULL;
     }

@@ -20,13 +20,13 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
         dr_walk_skip(p, w, "it is empty");
         return DR_OK;
     }
-    enum dr_code rc = dr_walk_whole(p, w, err);
+    DR_TRY(dr_walk_whole(p, w, err));
     if (c->has_reference) {
         dr_plan_warn(p, &w->part,
                      is_named ? "other collections refer to it, perhaps ones that stay"
                               : "other collections refer to it: erased after them");
     }
-    return rc == DR_OK && is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : rc;
+    return is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : DR_OK;
 }
 
 /* The tables that are emptied together are also dropped and created again together. */
@@ -34,13 +34,20 @@ struct linked {
     struct dr_str names, drop, create;
 };
 
+static void dr_auto_linked(struct linked *l)
+{
+    dr_str_fini(&l->names);
+    dr_str_fini(&l->drop);
+    dr_str_fini(&l->create);
+}
+
 static enum dr_code plan_linked(struct dr_plan *p, struct dr_walk *w, struct linked *l,
                                 struct dr_err *err)
 {
     const struct dr_collection *c = w->part.surveyed;
-    enum dr_code rc = dr_walk_whole(p, w, err);
-    if (rc == DR_OK && dr_tenant_drop_of(p->request)->drop_when_empty) {
-        rc = dr_walk_drop(p, w, err);
+    DR_TRY(dr_walk_whole(p, w, err));
+    if (dr_tenant_drop_of(p->request)->drop_when_empty) {
+        DR_TRY(dr_walk_drop(p, w, err));
     }
     w->count = 0;
     w->part.steps = c->rows_total > 0 || w->is_dropped; /* it shares them */
@@ -52,7 +59,7 @@ static enum dr_code plan_linked(struct dr_plan *p, struct dr_walk *w, struct lin
         dr_str_addf(&l->drop, "%s\n", c->drop_text);
         dr_str_addf(&l->create, "%s\n", p->request->irreversible ? "" : c->create_text);
     }
-    return rc;
+    return DR_OK;
 }
 
 static void add_steps(struct dr_plan *p, struct dr_walk *walks, uint32_t count, struct linked *l)
@@ -94,28 +101,23 @@ static enum dr_code guard_job(struct dr_plan *p, struct dr_err *err)
 enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct dr_walk *walks = dr_plan_alloc(p, p->survey->collection_count * sizeof *walks);
-    struct linked linked = {0};
+    DR_AUTO(linked) struct linked linked = {0};
     uint32_t count = 0;
     bool has_data = false;
-    enum dr_code rc = guard_job(p, err);
-    for (uint32_t i = 0; rc == DR_OK && i < p->survey->collection_count; i++) {
+    DR_TRY(guard_job(p, err));
+    for (uint32_t i = 0; i < p->survey->collection_count; i++) {
         const struct dr_collection *c = &p->survey->collection[i];
         if (dr_plan_is_wanted(p, c)) {
             has_data = has_data || (!c->is_view && !c->is_system);
             dr_walk_init(p, c, &walks[count]);
-            rc = dr_sql_family_is_linked(p, c) ? plan_linked(p, &walks[count], &linked, err)
-                                               : plan_collection(p, &walks[count], err);
+            DR_TRY(dr_sql_family_is_linked(p, c) ? plan_linked(p, &walks[count], &linked, err)
+                                                 : plan_collection(p, &walks[count], err));
             count++;
         }
     }
-    if (rc == DR_OK && !has_data) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
+    if (!has_data) {
+        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
     }
-    if (rc == DR_OK) {
-        add_steps(p, walks, count, &linked);
-    }
-    dr_str_fini(&linked.names);
-    dr_str_fini(&linked.drop);
-    dr_str_fini(&linked.create);
-    return rc;
+    add_steps(p, walks, count, &linked);
+    return DR_OK;
 }

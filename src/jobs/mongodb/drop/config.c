@@ -147,9 +147,7 @@ static enum dr_code read_speed(struct dr_jr *jr, json_t *job, struct dr_err *err
     bool is_concurrent = false;
     (void)dr_jr_count(jr, "deletes_per_batch", false, 1, PER_BATCH_MAX, &per_batch);
     (void)dr_jr_bool(jr, "concurrent_deletion_enabled", false, &is_concurrent);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     json_t *tuning = json_pack("{s:I, s:i}", "batch_items_max", (json_int_t)per_batch, "lanes",
                                is_concurrent ? 0 : 1);
     return dr_json_set(job, "tuning", tuning, err);
@@ -166,23 +164,16 @@ enum dr_code dr_mongodb_order_read(const json_t *config, const char *name,
     struct dr_jr jr;
     dr_jr_init(&jr, config, name, err);
     o->is_dry_run = true; /* erasing must be requested explicitly */
-    enum dr_code rc = read_uri(&jr, &keys[0], true, &o->uri, err);
-    if (rc == DR_OK) {
-        rc = read_uri(&jr, &keys[1], false, &o->config_uri, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_uri(&jr, &keys[2], false, &o->status_uri, err);
-    }
-    if (rc == DR_OK) {
-        rc = copy_keys(&jr, o->job, err);
-    }
+    DR_TRY(read_uri(&jr, &keys[0], true, &o->uri, err));
+    DR_TRY(read_uri(&jr, &keys[1], false, &o->config_uri, err));
+    DR_TRY(read_uri(&jr, &keys[2], false, &o->status_uri, err));
+    DR_TRY(copy_keys(&jr, o->job, err));
     (void)dr_jr_string(&jr, "config_db_name", false, &o->config_db);
     (void)dr_jr_bool(&jr, "dry_run", false, &o->is_dry_run);
     (void)dr_jr_string(&jr, "log_file", false, &o->log_file);
     (void)dr_jr_span(&jr, "rebalance_check_seconds", false, DR_SECOND_MS, 1, REBALANCE_S_MAX,
                      &o->rebalance_s);
     (void)dr_jr_object(&jr, "writeConcern", false, &o->write_concern);
-    DR_TRY(rc);
     DR_TRY(read_level(&jr, o, err));
     DR_TRY(read_speed(&jr, o->job, err));
     return dr_jr_finish(&jr);
@@ -281,10 +272,9 @@ static enum dr_code add_write_concern(const struct dr_mongodb_order *o, const ch
     DR_AUTO(json) json_t *none = json_object();
     (void)snprintf(path, sizeof path, "%.200s.writeConcern", name);
     dr_jr_init(&jr, o->write_concern != NULL ? o->write_concern : none, path, err);
-    enum dr_code rc = read_members(&jr, members, sizeof members, &is_w_named, err);
+    DR_TRY(read_members(&jr, members, sizeof members, &is_w_named, err));
     bool is_j_named = dr_jr_bool(&jr, "j", false, &is_journaled);
     bool has_timeout = dr_jr_span(&jr, "wtimeout", false, 1, 1, WTIMEOUT_MS_MAX, &ms);
-    DR_TRY(rc);
     DR_TRY(dr_jr_finish(&jr));
     DR_TRY(add_concern(out, o->uri, name, "w", "w", members, is_w_named, err));
     DR_TRY(add_concern(out, o->uri, name, "j", "journal", is_journaled ? "true" : "false",
@@ -336,34 +326,28 @@ static enum dr_code check_uris(const struct dr_mongodb_order *o, const char *nam
 enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *name,
                                      struct dr_err *err)
 {
-    struct dr_str url;
-    dr_str_init(&url);
+    DR_AUTO(str) struct dr_str url = {0};
     DR_TRY(check_uris(o, name, err));
-    char *record = NULL;
+    DR_AUTO(free) char *record = NULL;
     if (dr_named_record(o->uri, &record, NULL) != DR_OK && dr_named_is_name(o->uri)) {
         dr_str_add(&url, RECORD_START); /* a daemon may know the name */
     }
     dr_str_add(&url, record != NULL && dr_named_is_name(o->uri) ? record : o->uri);
-    dr_free(record);
-    enum dr_code rc = add_write_concern(o, name, &url, err);
-    if (rc == DR_OK) {
-        add_own_options(o, &url);
+    DR_TRY(add_write_concern(o, name, &url, err));
+    add_own_options(o, &url);
+    if (json_object_set_new(o->job, "store", json_string(dr_str_text(&url))) != 0) {
+        return dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8", name);
     }
-    if (rc == DR_OK && json_object_set_new(o->job, "store", json_string(dr_str_text(&url))) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: the URI is not valid UTF-8", name);
-    }
-    if (rc == DR_OK && o->status_uri != NULL &&
+    if (o->status_uri != NULL &&
         json_object_set_new(o->job, "status_store", json_string(o->status_uri)) != 0) {
-        rc = dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
+        return dr_fail(err, DR_INPUT, "%s: the status URI is not valid UTF-8", name);
     }
-    dr_str_fini(&url);
-    return rc;
+    return DR_OK;
 }
 
-void dr_mongodb_order_fini(struct dr_mongodb_order *o)
+void dr_auto_mongodb_order(struct dr_mongodb_order *o)
 {
     dr_free(o->uri);
     dr_free(o->config_uri);
     dr_free(o->status_uri);
-    memset(o, 0, sizeof *o);
 }

@@ -75,15 +75,15 @@ static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mo
         return dr_fail(err, DR_USAGE, "--live and --dry-run contradict each other");
     }
     DR_AUTO(json) json_t *overrides = json_copy(d->job);
-    enum dr_code rc = dr_mongodb_order_read(d->config, path, o, err);
-    if (rc == DR_OK && json_object_update_recursive(d->job, overrides) != 0) {
-        rc = dr_fail_text(err);
+    DR_TRY(dr_mongodb_order_read(d->config, path, o, err));
+    if (json_object_update_recursive(d->job, overrides) != 0) {
+        return dr_fail_text(err);
     }
     d->is_dry_run = d->is_dry_run || (o->is_dry_run && !is_given(d, "live"));
     d->log_file = o->log_file;
     d->log_level = o->log_level;
     d->is_log_level_given = o->is_log_level_given;
-    return rc;
+    return DR_OK;
 }
 
 static void copy_option(const struct dr_draft *d, const char *option, char **out)
@@ -115,17 +115,14 @@ static enum dr_code read_options(const struct dr_draft *d, struct dr_mongodb_ord
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    struct dr_mongodb_order o = {.job = d->job};
+    DR_AUTO(mongodb_order) struct dr_mongodb_order o = {.job = d->job};
     const char *path = dr_json_get_text(d->given, "config");
-    enum dr_code rc = path != NULL ? read_file(d, path, &o, err) : read_options(d, &o, err);
-    if (rc == DR_OK) {
-        rc = dr_mongodb_order_finish(&o, path != NULL ? path : "options", err);
+    DR_TRY(path != NULL ? read_file(d, path, &o, err) : read_options(d, &o, err));
+    DR_TRY(dr_mongodb_order_finish(&o, path != NULL ? path : "options", err));
+    if (is_given(d, "no-chunk-sizes")) {
+        DR_TRY(dr_json_set(d->job, "chunk_sizes", json_false(), err));
     }
-    if (rc == DR_OK && is_given(d, "no-chunk-sizes")) {
-        rc = dr_json_set(d->job, "chunk_sizes", json_false(), err);
-    }
-    dr_mongodb_order_fini(&o);
-    return rc;
+    return DR_OK;
 }
 
 const struct dr_form dr_mongodb_drop_form = {

@@ -429,12 +429,12 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
 /* Drivers make that index. Without it, each batch of a drop would read all chunks. */
 static bool is_indexed_by_file(const struct dr_collection *c)
 {
-    bool is_so = false;
+    bool is_indexed = false;
     for (uint32_t i = 0; i < c->index_count; i++) {
-        is_so |= !c->index[i].is_partial && c->index[i].field_count > 0 &&
-                 strcmp(c->index[i].field[0], "files_id") == 0;
+        is_indexed |= !c->index[i].is_partial && c->index[i].field_count > 0 &&
+                      strcmp(c->index[i].field[0], "files_id") == 0;
     }
-    return is_so;
+    return is_indexed;
 }
 
 /* GridFS chunks go in the batches of their files. A drop then takes those that have none, and so

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/request/parse.h"
 #include "jobs/mongodb/drop/kind.h"
 
@@ -121,9 +122,7 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
     const char *name = NULL;
     bool has_url = dr_jr_string(jr, "status_store", false, &url);
     bool has_name = dr_jr_string(jr, "status_database", false, &name);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     if (has_url && !is_mongodb_url(url)) { /* not shown: it may hold a password */
         return dr_fail(err, DR_INPUT, "%s.status_store: expected a mongodb:// URL", jr->path);
     }
@@ -145,7 +144,6 @@ static enum dr_code read_status(struct dr_jr *jr, struct dr_err *err)
 /* Status documents cannot go into the database being erased, or into the server's own. */
 static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
 {
-    static const char *const reserved[] = {"admin", "local", "config"};
     const char *name = dr_json_get_text(r->json, "status_database");
     if (name == NULL) {
         return DR_OK;
@@ -156,13 +154,11 @@ static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
                        "need another one",
                        name);
     }
-    for (size_t i = 0; i < sizeof reserved / sizeof reserved[0]; i++) {
-        if (strcmp(name, reserved[i]) == 0) {
-            return dr_fail(err, DR_REFUSED,
-                           "status_database: \"%s\" belongs to the cluster itself; status "
-                           "documents need a database of their own",
-                           name);
-        }
+    if (dr_is_listed(name, "admin local config")) {
+        return dr_fail(err, DR_REFUSED,
+                       "status_database: \"%s\" belongs to the cluster itself; status "
+                       "documents need a database of their own",
+                       name);
     }
     return DR_OK;
 }
@@ -183,9 +179,7 @@ enum dr_code dr_mongodb_drop_parse_shared(struct dr_jr *jr, struct dr_request *r
     struct dr_mongodb_drop *d = r->details;
     (void)dr_jr_bool(jr, "temp_index", false, &d->temp_index);
     (void)dr_jr_bool(jr, "stop_balancer", false, &d->stop_balancer);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     if (!is_mongodb_url(r->store_url)) {
         return dr_fail(err, DR_INPUT, "%s.store: this kind needs a mongodb:// URL", jr->path);
     }
@@ -235,6 +229,5 @@ enum dr_code dr_mongodb_drop_resolve(struct dr_request *r, const struct dr_surve
         return DR_OK;
     }
     DR_TRY(dr_json_parse("filter", text, strlen(text), &filter, err));
-    DR_TRY(dr_json_set(r->json, "filter", filter, err));
-    return DR_OK;
+    return dr_json_set(r->json, "filter", filter, err);
 }

@@ -26,16 +26,16 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     DR_AUTO(json) json_t *extra = s->extra == NULL ? NULL : json_loads(s->extra, 0, NULL);
     const char *name = NULL;
     json_t *facts = NULL;
-    enum dr_code rc = dr_mongodb_purge_resolve(r, s, err);
+    DR_TRY(dr_mongodb_purge_resolve(r, s, err));
     json_object_foreach(json_object_get(json_object_get(extra, "selection"), "facts"), name, facts)
     {
         const char *field = dr_json_get_text(facts, "absent_field");
-        if (rc == DR_OK && field != NULL) {
+        if (field != NULL) {
             dr_request_warn(r, err, "%s: no document with the field %s was found; check its name",
                             name, field);
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)

@@ -17,8 +17,7 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
         return dr_fail(err, DR_USAGE, "--tenant-field: write FIELD=VALUE, such as accountId=42");
     }
     DR_TRY(dr_json_set(d->job, "tenant_field", json_stringn(text, bytes), err));
-    DR_TRY(dr_json_set(d->job, "tenant", json_string(text + bytes + 1), err));
-    return DR_OK;
+    return dr_json_set(d->job, "tenant", json_string(text + bytes + 1), err);
 }
 
 /* An age with only its field and type is written with "field" beside "older_than". */
@@ -38,12 +37,11 @@ static enum dr_code separate_age(json_t *job, struct dr_err *err)
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
     const char *tenant = dr_json_get_text(d->given, "tenant-field");
+    DR_AUTO(mongodb_order)
     struct dr_mongodb_order o = {.job = d->job,
                                  .uri = dr_strdup(dr_json_get_text(d->given, "url")),
                                  .write_concern = json_object_get(d->given, "write-concern")};
-    enum dr_code rc = dr_mongodb_order_finish(&o, "options", err);
-    dr_mongodb_order_fini(&o);
-    DR_TRY(rc);
+    DR_TRY(dr_mongodb_order_finish(&o, "options", err));
     DR_TRY(separate_age(d->job, err));
     return tenant != NULL ? split_tenant(d, tenant, err) : DR_OK;
 }

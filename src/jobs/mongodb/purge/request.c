@@ -48,16 +48,15 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     } fields[] = {{has(r, "field") ? "field" : "older_than.column", age->column},
                   {"older_than.tenant", age->tenant},
                   {"keep_newest.by", age->newest.by}};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < sizeof fields / sizeof fields[0]; i++) {
-        rc = check_field(jr, fields[i].key, fields[i].name, err);
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        DR_TRY(check_field(jr, fields[i].key, fields[i].name, err));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < age->newest.per_count; i++) {
-        rc = check_field(jr, "keep_newest.per", age->newest.per[i], err);
+    for (uint32_t i = 0; i < age->newest.per_count; i++) {
+        DR_TRY(check_field(jr, "keep_newest.per", age->newest.per[i], err));
     }
     r->allow_scan |=
         age->newest.count > 0; /* it ranks all documents; the survey asks for an index */
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code read_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -92,17 +91,15 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     (void)dr_jr_bool(jr, "exact_types", false, &is_exact);
     (void)dr_jr_object(jr, "selections", false, &ignored); /* every survey replaces it */
     (void)dr_jr_object(jr, "among", false, &ignored);
-    enum dr_code rc = dr_mongodb_drop_parse_shared(jr, r, err);
-    if (rc == DR_OK && r->json == NULL) {
+    DR_TRY(dr_mongodb_drop_parse_shared(jr, r, err));
+    if (r->json == NULL) {
         r->json = json_deep_copy(jr->object);
-        rc = r->json == NULL ? dr_fail_text(err) : DR_OK;
     }
     /* The adapter knows a purge by this key, and erases nothing in a collection that it lacks. */
-    if (rc == DR_OK && !has(r, "selections")) {
-        rc = dr_json_set(r->json, "selections", json_object(), err);
+    if (!has(r, "selections")) {
+        DR_TRY(dr_json_set(r->json, "selections", json_object(), err));
     }
     d->has_filter = d->is_purge = d->takes_time_series = true;
-    DR_TRY(rc);
     DR_TRY(read_age(jr, r, err));
     DR_TRY(read_tenant(jr, r, err));
     if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
@@ -143,7 +140,7 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
     json_t *facts = NULL;
     const char *name = NULL;
     struct dr_age *age = r->age;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_t *selection = json_object_get(extra, "selection");
     DR_AUTO(json) json_t *among = json_object();
     dr_age_fix(age, dr_json_get_integer(selection, "now_ms"), 0);
@@ -157,7 +154,6 @@ static enum dr_code resolve_age(struct dr_request *r, const struct dr_survey *s,
             dr_json_put(&among, name, json_incref(json_object_get(facts, "among")));
         }
     }
-    DR_TRY(rc);
     if (age->newest.count > 0) {
         DR_TRY(dr_json_set(r->json, "among", json_incref(among), err));
     }

@@ -82,7 +82,7 @@ static enum dr_code write_mapping(const struct promote_folder *f, const json_t *
                                   struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    char *key_text = key != NULL ? dr_json_text(key) : NULL;
+    DR_AUTO(free) char *key_text = key != NULL ? dr_json_text(key) : NULL;
     if (key != NULL && key_text == NULL) {
         return dr_fail_text(err);
     }
@@ -93,9 +93,7 @@ static enum dr_code write_mapping(const struct promote_folder *f, const json_t *
         dr_str_addf(&text, ",%" PRIu32, id);
     }
     dr_str_add(&text, key != NULL ? "]}]" : "[]");
-    enum dr_code rc = put_text(f, f->path, PROMOTE_MAPPING, &text, err);
-    dr_free(key_text);
-    return rc;
+    return put_text(f, f->path, PROMOTE_MAPPING, &text, err);
 }
 
 static enum dr_code save_json(const struct promote_folder *f, const char *name, const json_t *value,
@@ -139,11 +137,10 @@ static enum dr_code note_cut(const struct promote_folder *f, struct dr_err *err)
     if (json_object_get(metadata, PROMOTE_CUT_KEY) != NULL) {
         return DR_OK;
     }
-    enum dr_code rc = get_text(f->storage, PROMOTE_RAFT, &state, err);
+    DR_TRY(get_text(f->storage, PROMOTE_RAFT, &state, err));
     const struct dr_json_span whole = dr_json_scan_value(dr_str_text(&state), state.len);
     const char *brace =
         metadata == NULL ? whole.at : dr_json_scan_member(whole, "cluster_metadata").at;
-    DR_TRY(rc);
     if (brace != NULL && *brace == '{') {
         dr_str_addn(&changed, whole.at, (size_t)(brace + 1 - whole.at));
         dr_str_addf(&changed,

@@ -178,7 +178,7 @@ static enum dr_code check_reported(const char *peer, const json_t *report, const
 static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, json_t *reached,
                                 struct dr_err *err)
 {
-    json_t *telemetry = NULL;
+    DR_AUTO(json) json_t *telemetry = NULL;
     const char *peer;
     json_t *report;
     enum dr_code rc = get(client, "/cluster/telemetry?timeout=20", &telemetry, err);
@@ -186,18 +186,14 @@ static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, js
         dr_err_clear(err);
         return DR_OK;
     }
+    DR_TRY(rc);
     json_object_foreach(json_object_get(json_object_get(telemetry, "cluster"), "peers"), peer,
                         report)
     {
-        if (rc == DR_OK) {
-            rc = check_reported(peer, report, view, err);
-        }
-        if (rc == DR_OK) {
-            rc = dr_json_set(reached, peer, json_true(), err);
-        }
+        DR_TRY(check_reported(peer, report, view, err));
+        DR_TRY(dr_json_set(reached, peer, json_true(), err));
     }
-    json_decref(telemetry);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code compare(const json_t *a, const json_t *b, struct dr_err *err)
@@ -239,31 +235,37 @@ struct round {
     json_t *asked, *reached; /* ids of peers, as keys */
 };
 
+static void dr_auto_round(struct round *r)
+{
+    json_decref(r->first);
+    json_decref(r->asked);
+    json_decref(r->reached);
+}
+
+static enum dr_code ask_peer(struct dr_qdrant *client, const char *name, bool is_last,
+                             struct round *r, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *view = NULL;
+    DR_TRY(view_peer(client, name, &view, err));
+    r->first = r->first != NULL ? r->first : json_incref(view);
+    r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
+    DR_TRY(compare(r->first, view, err));
+    DR_TRY(dr_json_set(r->asked, dr_json_get_string(view, "peer"), json_incref(view), err));
+    (void)json_object_update(r->reached, r->asked);
+    return is_last && json_object_size(r->asked) < json_object_size(json_object_get(view, "peers"))
+               ? ask_through(client, view, r->reached, err)
+               : DR_OK;
+}
+
 static enum dr_code ask_url(const struct promote_question *q, size_t i, struct round *r,
                             struct dr_err *err)
 {
     char shown[URL_BYTES];
     const char *url = json_string_value(json_array_get(q->urls, i));
     struct dr_qdrant *client = NULL;
-    DR_AUTO(json) json_t *view = NULL;
-    enum dr_code rc = dr_qdrant_open(url, &client, err);
-    if (rc == DR_OK) {
-        rc = view_peer(client, q->name, &view, err);
-    }
-    if (rc == DR_OK) {
-        r->first = r->first != NULL ? r->first : json_incref(view);
-        r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
-        rc = compare(r->first, view, err);
-    }
-    if (rc == DR_OK && (json_object_set(r->asked, dr_json_get_string(view, "peer"), view) != 0 ||
-                        json_object_update(r->reached, r->asked) != 0)) {
-        rc = dr_fail_text(err);
-    }
-    if (rc == DR_OK && i + 1 == json_array_size(q->urls) &&
-        json_object_size(r->asked) < json_object_size(json_object_get(view, "peers"))) {
-        rc = ask_through(client, view, r->reached, err);
-    }
-    if (rc != DR_OK && client != NULL) {
+    DR_TRY(dr_qdrant_open(url, &client, err));
+    const enum dr_code rc = ask_peer(client, q->name, i + 1 == json_array_size(q->urls), r, err);
+    if (rc != DR_OK) {
         dr_wrap(err, "%s", dr_url_redact(url, shown, sizeof shown));
     }
     dr_qdrant_close(client);
@@ -272,27 +274,19 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
 
 static enum dr_code ask_all(const struct promote_question *q, json_t **out, struct dr_err *err)
 {
-    struct round r = {.asked = json_object(), .reached = json_object()};
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
-        rc = ask_url(q, i, &r, err);
+    DR_AUTO(round) struct round r = {.asked = json_object(), .reached = json_object()};
+    for (size_t i = 0; i < json_array_size(q->urls); i++) {
+        DR_TRY(ask_url(q, i, &r, err));
     }
-    if (rc == DR_OK) {
-        *out = json_pack("{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version",
-                         dr_json_get_string(r.first, "version"), "peers",
-                         (json_int_t)json_object_size(json_object_get(r.first, "peers")),
-                         "peers_asked", (json_int_t)json_object_size(r.asked), "peers_reached",
-                         (json_int_t)json_object_size(r.reached), "method",
-                         dr_json_get_string(r.first, "method"), "shard_number",
-                         dr_json_get_integer(r.first, "shard_number"), "shards",
-                         json_object_get(r.first, "shards"));
-        dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
-        rc = *out == NULL ? dr_fail_text(err) : DR_OK;
-    }
-    json_decref(r.first);
-    json_decref(r.asked);
-    json_decref(r.reached);
-    return rc;
+    *out = json_pack(
+        "{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version", dr_json_get_string(r.first, "version"),
+        "peers", (json_int_t)json_object_size(json_object_get(r.first, "peers")), "peers_asked",
+        (json_int_t)json_object_size(r.asked), "peers_reached",
+        (json_int_t)json_object_size(r.reached), "method", dr_json_get_string(r.first, "method"),
+        "shard_number", dr_json_get_integer(r.first, "shard_number"), "shards",
+        json_object_get(r.first, "shards"));
+    dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 enum dr_code promote_survey_cluster(const struct promote_question *q, json_t **out,

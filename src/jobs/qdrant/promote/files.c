@@ -48,11 +48,9 @@ enum dr_code promote_load(const char *folder, const char *name, bool is_required
     if (!is_required && !promote_exists(folder, name)) {
         return DR_OK;
     }
-    enum dr_code rc =
-        dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err);
-    if (rc == DR_OK) {
-        rc = dr_qdrant_parse((struct dr_json_span){text, bytes}, out, err);
-    }
+    DR_TRY(
+        dr_file_load(promote_path(folder, name, path), PROMOTE_FILE_BYTES_MAX, &text, &bytes, err));
+    const enum dr_code rc = dr_qdrant_parse((struct dr_json_span){text, bytes}, out, err);
     if (rc == DR_CORRUPT) {
         return dr_fail(err, DR_CORRUPT, "%s: is not valid JSON", path);
     }
@@ -72,28 +70,29 @@ static enum dr_code copy_owner(int fd, const char *path, const struct stat *like
                : dr_fail_errno(err, errno, "set the mode of", path);
 }
 
+static enum dr_code fill(int fd, const char *path, const struct promote_content *c,
+                         const struct stat *like, struct dr_err *err)
+{
+    DR_TRY(dr_file_write_all(fd, path, c->head, c->head_bytes, err));
+    DR_TRY(c->rest_bytes > 0 ? dr_file_write_all(fd, path, c->rest, c->rest_bytes, err) : DR_OK);
+    if (c->file_bytes > c->head_bytes + c->rest_bytes && ftruncate(fd, (off_t)c->file_bytes) != 0) {
+        return dr_fail_errno(err, errno, "extend", path);
+    }
+    DR_TRY(copy_owner(fd, path, like, err));
+    /* fdatasync may leave out the owner. */
+    return fsync(fd) == 0 ? DR_OK : dr_fail_errno(err, errno, "sync", path);
+}
+
 static enum dr_code write_new(const char *path, const struct promote_content *c,
                               const struct stat *like, struct dr_err *err)
 {
     int fd = -1;
     (void)unlink(path);
     DR_TRY(dr_file_open(path, O_WRONLY | O_CREAT | O_EXCL, &fd, err));
-    enum dr_code rc = dr_file_write_all(fd, path, c->head, c->head_bytes, err);
-    if (rc == DR_OK && c->rest_bytes > 0) {
-        rc = dr_file_write_all(fd, path, c->rest, c->rest_bytes, err);
-    }
-    if (rc == DR_OK && c->file_bytes > c->head_bytes + c->rest_bytes &&
-        ftruncate(fd, (off_t)c->file_bytes) != 0) {
-        rc = dr_fail_errno(err, errno, "extend", path);
-    }
-    if (rc == DR_OK) {
-        rc = copy_owner(fd, path, like, err);
-    }
-    if (rc == DR_OK && fsync(fd) != 0) { /* fdatasync may leave out the owner */
-        rc = dr_fail_errno(err, errno, "sync", path);
-    }
+    const enum dr_code rc = fill(fd, path, c, like, err);
     (void)close(fd);
-    return rc;
+    DR_TRY(rc);
+    return dr_fault_pass("promote.written", err);
 }
 
 enum dr_code promote_replace(const char *folder, const char *name,
@@ -106,9 +105,6 @@ enum dr_code promote_replace(const char *folder, const char *name,
     const bool exists = stat(promote_path(folder, name, path), &own) == 0;
     enum dr_code rc =
         write_new(promote_path(folder, TEMPORARY, temporary), content, exists ? &own : like, err);
-    if (rc == DR_OK) {
-        rc = dr_fault_pass("promote.written", err);
-    }
     if (rc == DR_OK && rename(temporary, path) != 0) {
         rc = dr_fail_errno(err, errno, "rename over", path);
     }

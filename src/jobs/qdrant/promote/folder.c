@@ -260,15 +260,14 @@ enum dr_code promote_folder_replicas(const struct promote_folder *f, json_t **ou
                                      struct dr_err *err)
 {
     char name[NAME_BYTES];
-    enum dr_code rc = DR_OK;
     *out = json_array();
-    for (uint32_t id = 0; rc == DR_OK && id < f->shards; id++) {
+    for (uint32_t id = 0; id < f->shards; id++) {
         DR_AUTO(json) json_t *state = NULL;
         (void)snprintf(name, sizeof name, "%" PRIu32 "/replica_state.json", id);
-        rc = promote_load(f->path, name, true, &state, err);
+        DR_TRY(promote_load(f->path, name, true, &state, err));
         dr_json_push(out, json_pack("O?", json_object_get(state, "peers")));
     }
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* ---- checks; their caller names the folder ---- */
@@ -279,14 +278,12 @@ static enum dr_code check_versions(const struct promote_folder *f, struct dr_err
     json_t *peers = json_object_get(f->raft, "peer_metadata_by_id");
     const char *id;
     json_t *metadata;
-    enum dr_code rc = json_object_size(peers) > 0 ? DR_OK : promote_check_version("unknown", err);
+    DR_TRY(json_object_size(peers) > 0 ? DR_OK : promote_check_version("unknown", err));
     json_object_foreach(peers, id, metadata)
     {
-        if (rc == DR_OK) {
-            rc = promote_check_version(dr_json_get_string(metadata, "version"), err);
-        }
+        DR_TRY(promote_check_version(dr_json_get_string(metadata, "version"), err));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* Entries beyond the applied one run at the next start, against a collection that they were not

@@ -22,10 +22,8 @@ static enum dr_code take_sample(const struct promote_question *q, const json_t *
                                 struct dr_err *err)
 {
     struct dr_qdrant *client = NULL;
-    enum dr_code rc = open_peer(q, 0, &client, err);
-    if (rc == DR_OK) {
-        rc = promote_sample_points(client, q->name, key, out, err);
-    }
+    DR_TRY(open_peer(q, 0, &client, err));
+    const enum dr_code rc = promote_sample_points(client, q->name, key, out, err);
     dr_qdrant_close(client);
     return rc;
 }
@@ -129,16 +127,14 @@ static enum dr_code verify(const struct promote_question *q, const json_t *clust
         return dr_fail(err, DR_REFUSED, "the number of shards differs from that in %s",
                        q->baseline);
     }
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(q->urls); i++) {
+    for (size_t i = 0; i < json_array_size(q->urls); i++) {
         struct dr_qdrant *client = NULL;
-        rc = open_peer(q, i, &client, err);
-        if (rc == DR_OK) {
-            rc = promote_verify_points(client, q, *points_out, err);
-        }
+        DR_TRY(open_peer(q, i, &client, err));
+        const enum dr_code rc = promote_verify_points(client, q, *points_out, err);
         dr_qdrant_close(client);
+        DR_TRY(rc);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- printing ---- */

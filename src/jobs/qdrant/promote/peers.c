@@ -109,35 +109,39 @@ static enum dr_code start_probe(struct dr_http *http, const char *id, const char
     return dr_http_start(http, &request, err);
 }
 
+static enum dr_code probe_all(struct dr_http *http, const json_t *peers, struct dr_err *err)
+{
+    const char *id;
+    json_t *address;
+    json_object_foreach((json_t *)peers, id, address)
+    {
+        DR_TRY(start_probe(http, id, dr_json_get_string(peers, id), err));
+    }
+    while (dr_http_open_count(http) > 0) {
+        struct dr_http_answer answer;
+        bool has_answer = false;
+        DR_TRY(dr_http_wait(http, PROBE_MS, &answer, &has_answer, err));
+        if (has_answer && answer.failure != DR_HTTP_CONNECT) {
+            id = answer.tag;
+            return dr_fail(err, DR_REFUSED,
+                           "peer %s still listens at %s, and a cluster of mixed peers can destroy "
+                           "the collection; stop all peers first",
+                           id, dr_json_get_string(peers, id));
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code promote_check_stopped(const json_t *peers, struct dr_err *err)
 {
     const struct dr_http_config config = {.connections_max = PROMOTE_PEERS_MAX,
                                           .connect_timeout_ms = CONNECT_MS};
     struct dr_http *http = NULL;
-    const char *id;
-    json_t *address;
     if (json_object_size(peers) == 0) {
         return DR_OK;
     }
-    enum dr_code rc = dr_http_create(&config, &http, err);
-    json_object_foreach((json_t *)peers, id, address)
-    {
-        if (rc == DR_OK) {
-            rc = start_probe(http, id, dr_json_get_string(peers, id), err);
-        }
-    }
-    while (rc == DR_OK && dr_http_open_count(http) > 0) {
-        struct dr_http_answer answer;
-        bool has_answer = false;
-        rc = dr_http_wait(http, PROBE_MS, &answer, &has_answer, err);
-        if (rc == DR_OK && has_answer && answer.failure != DR_HTTP_CONNECT) {
-            id = answer.tag;
-            rc = dr_fail(err, DR_REFUSED,
-                         "peer %s still listens at %s, and a cluster of mixed peers can destroy "
-                         "the collection; stop all peers first",
-                         id, dr_json_get_string(peers, id));
-        }
-    }
+    DR_TRY(dr_http_create(&config, &http, err));
+    const enum dr_code rc = probe_all(http, peers, err);
     dr_http_destroy(http);
     return rc;
 }

@@ -109,15 +109,13 @@ static enum dr_code write_sample(struct dr_qdrant *client, const struct promote_
         post(client, q->name, "/points/payload?wait=true", q->key, &body, &result, err);
     if (rc == DR_NOT_FOUND) {
         dr_wrap(err, "a write does not reach the shard that holds its point");
-        rc = err->code = DR_REFUSED;
-    } else {
-        DR_TRY(rc);
-        if (strcmp(dr_json_get_string(result, "status"), "completed") != 0) {
-            return dr_fail(err, DR_UNREACHABLE,
-                           "the write to the sample has not completed; try again");
-        }
+        return err->code = DR_REFUSED;
     }
-    return rc;
+    DR_TRY(rc);
+    return strcmp(dr_json_get_string(result, "status"), "completed") == 0
+               ? DR_OK
+               : dr_fail(err, DR_UNREACHABLE,
+                         "the write to the sample has not completed; try again");
 }
 
 /* Under a rate limit, the whole sample through each peer would keep the writers waiting for long.

@@ -158,13 +158,11 @@ static bool has_finished(const struct promote_folder *f, const json_t *claim)
 static enum dr_code describe(const struct promote_folder *f, const json_t *key, json_t **receipts,
                              struct dr_err *err)
 {
+    DR_AUTO(json) json_t *replicas = NULL;
+    DR_TRY(is_due(f, key) ? in_folder(f, promote_folder_check(f, key, err), err) : DR_OK);
+    DR_TRY(promote_folder_replicas(f, &replicas, err));
     json_t *receipt = promote_folder_receipt(f, key);
-    json_t *replicas = NULL;
-    enum dr_code rc = is_due(f, key) ? in_folder(f, promote_folder_check(f, key, err), err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = promote_folder_replicas(f, &replicas, err);
-    }
-    dr_json_put(&receipt, "replicas", replicas);
+    dr_json_put(&receipt, "replicas", json_incref(replicas));
     dr_json_put(&receipt, "applied", json_integer((json_int_t)f->applied));
     if (f->is_custom) {
         dr_json_put(&receipt, "was_custom", json_true());
@@ -173,7 +171,7 @@ static enum dr_code describe(const struct promote_folder *f, const json_t *key, 
         dr_json_put(&receipt, "follows", json_string(dr_json_get_string(f->claim, "turn")));
     }
     dr_json_push(receipts, receipt);
-    return rc == DR_OK && *receipts == NULL ? dr_fail_text(err) : rc;
+    return *receipts == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* The second lock on one folder would look like a running Qdrant. */
@@ -191,27 +189,26 @@ static enum dr_code check_distinct(const struct folder_set *s, struct dr_err *er
     return DR_OK;
 }
 
+static enum dr_code describe_all(const struct folder_set *s, json_t **receipts, size_t *due_out,
+                                 struct dr_err *err)
+{
+    DR_TRY(check_distinct(s, err));
+    DR_TRY(lock_all(s, err));
+    DR_TRY(read_all(s, err));
+    for (size_t i = 0; i < s->count; i++) {
+        DR_TRY(describe(&s->folder[i], s->key, receipts, err));
+    }
+    *due_out = count_due(s, s->key);
+    return promote_check_agreement(*receipts, err);
+}
+
 static enum dr_code inspect(json_t *facts, struct dr_err *err)
 {
     struct folder_set s;
     DR_AUTO(json) json_t *receipts = json_array();
-    enum dr_code rc = open_set(facts, &s, err);
-    if (rc == DR_OK) {
-        rc = check_distinct(&s, err);
-    }
-    if (rc == DR_OK) {
-        rc = lock_all(&s, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_all(&s, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < s.count; i++) {
-        rc = describe(&s.folder[i], s.key, &receipts, err);
-    }
-    if (rc == DR_OK) {
-        rc = promote_check_agreement(receipts, err);
-    }
-    const size_t due = rc == DR_OK ? count_due(&s, s.key) : 0;
+    size_t due = 0;
+    DR_TRY(open_set(facts, &s, err));
+    const enum dr_code rc = describe_all(&s, &receipts, &due, err);
     close_set(&s);
     for (size_t i = 0; i < json_array_size(receipts); i++) {
         (void)json_object_del(json_array_get(receipts, i), "replicas");
@@ -274,16 +271,16 @@ static enum dr_code check_unchanged(const struct folder_set *s, size_t i, const 
 {
     const struct promote_folder *f = &s->folder[i];
     const json_t *planned = json_array_get(s->planned, i);
-    enum dr_code rc = check_identity(f, planned, err);
-    if (rc == DR_OK && f->applied != (uint64_t)dr_json_get_integer(planned, "applied")) {
-        rc = dr_fail(err, DR_REFUSED, "the peer has run since the plan was made; plan again");
+    DR_TRY(check_identity(f, planned, err));
+    if (f->applied != (uint64_t)dr_json_get_integer(planned, "applied")) {
+        return dr_fail(err, DR_REFUSED, "the peer has run since the plan was made; plan again");
     }
-    if (rc == DR_OK && is_due(f, s->key)) {
-        rc = has_finished(f, claim)
-                 ? dr_fail(err, DR_REFUSED, "somebody has put the former files back; plan again")
-                 : promote_folder_check(f, s->key, err);
+    if (is_due(f, s->key)) {
+        DR_TRY(has_finished(f, claim)
+                   ? dr_fail(err, DR_REFUSED, "somebody has put the former files back; plan again")
+                   : promote_folder_check(f, s->key, err));
     }
-    return in_folder(f, rc, err);
+    return DR_OK;
 }
 
 /* Finished work is recognised without the locks, since the peers may be running again. */
@@ -298,7 +295,7 @@ static enum dr_code promote_all(const struct folder_set *s, const json_t *claim,
     DR_TRY(read_all(s, err));
     DR_TRY(check_claims(s, s->key, err));
     for (size_t i = 0; i < s->count; i++) {
-        DR_TRY(check_unchanged(s, i, claim, err));
+        DR_TRY(in_folder(&s->folder[i], check_unchanged(s, i, claim, err), err));
     }
     /* A folder that is promoted already is claimed too, or an older rollback could revert it. */
     for (size_t i = 0; i < s->count; i++) {
@@ -353,17 +350,18 @@ static enum dr_code check_revert(const struct folder_set *s, size_t i, struct dr
     const json_t *planned = json_array_get(s->planned, i);
     const char *peer;
     json_t *address;
-    enum dr_code rc = check_identity(f, planned, err);
+    DR_TRY(check_identity(f, planned, err));
     json_object_foreach(json_object_get(f->raft, "peer_address_by_id"), peer, address)
     {
-        if (rc == DR_OK && json_object_get(json_object_get(planned, "peers"), peer) == NULL) {
-            rc = dr_fail(err, DR_REFUSED,
-                         "peer %s joined after the promotion and would keep custom sharding; move "
-                         "its shards away and remove it from the cluster first",
-                         peer);
+        if (json_object_get(json_object_get(planned, "peers"), peer) == NULL) {
+            return dr_fail(
+                err, DR_REFUSED,
+                "peer %s joined after the promotion and would keep custom sharding; move "
+                "its shards away and remove it from the cluster first",
+                peer);
         }
     }
-    return in_folder(f, rc == DR_OK ? promote_folder_check_revert(f, s->key, err) : rc, err);
+    return promote_folder_check_revert(f, s->key, err);
 }
 
 /* Takes the locks unless there is nothing to revert. */
@@ -377,7 +375,8 @@ static enum dr_code prepare_revert(const struct folder_set *s, struct dr_err *er
     DR_TRY(read_remaining(s, err));
     DR_TRY(check_claims(s, NULL, err));
     for (size_t i = 0; i < s->count; i++) {
-        DR_TRY(is_due(&s->folder[i], NULL) ? check_revert(s, i, err) : DR_OK);
+        DR_TRY(is_due(&s->folder[i], NULL) ? in_folder(&s->folder[i], check_revert(s, i, err), err)
+                                           : DR_OK);
     }
     return check_others(s->facts, err);
 }
@@ -402,11 +401,9 @@ static enum dr_code revert_all(const struct folder_set *s, const json_t *claim,
 enum dr_code promote_guard_rollback(const json_t *facts, const char *op_uid, struct dr_err *err)
 {
     struct folder_set s;
-    enum dr_code rc = open_set(facts, &s, err);
-    if (rc == DR_OK) {
-        s.op_uid = op_uid;
-        rc = prepare_revert(&s, err);
-    }
+    DR_TRY(open_set(facts, &s, err));
+    s.op_uid = op_uid;
+    const enum dr_code rc = prepare_revert(&s, err);
     close_set(&s);
     return rc;
 }
@@ -424,22 +421,18 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
         json_pack("{s:I, s:s, s:o}", "id", (json_int_t)lease->op_id, "uid", lease->op_uid, "turn",
                   json_sprintf("%s-%s-%u", lease->op_uid, lease->is_undo ? "revert" : "promote",
                                lease->undo_round));
-    enum dr_code rc =
-        claim == NULL ? dr_fail_text(err)
-                      : dr_json_parse("command", lease->query, strlen(lease->query), &command, err);
-    if (rc == DR_OK) {
-        rc = open_set(json_object_get(command, PROMOTE_RUNNER), &s, err);
+    if (claim == NULL) {
+        return dr_fail_text(err);
     }
-    if (rc == DR_OK) {
-        const uint64_t shards =
-            (uint64_t)dr_json_get_integer(json_array_get(s.planned, 0), "shards");
-        const struct dr_progress_mark *m = &lease->mark;
-        s.op_uid = lease->op_uid;
-        rc = lease->is_undo ? revert_all(&s, claim, &report->note, err)
-                            : promote_all(&s, claim, err);
-        report->items = lease->is_undo ? m->done - m->undone : shards - m->done;
-        report->is_done = true;
-    }
+    DR_TRY(dr_json_parse("command", lease->query, strlen(lease->query), &command, err));
+    DR_TRY(open_set(json_object_get(command, PROMOTE_RUNNER), &s, err));
+    const uint64_t shards = dr_json_get_count(json_array_get(s.planned, 0), "shards");
+    const struct dr_progress_mark *m = &lease->mark;
+    s.op_uid = lease->op_uid;
+    const enum dr_code rc =
+        lease->is_undo ? revert_all(&s, claim, &report->note, err) : promote_all(&s, claim, err);
+    report->items = lease->is_undo ? m->done - m->undone : shards - m->done;
+    report->is_done = true;
     close_set(&s);
     return rc;
 }
@@ -451,13 +444,6 @@ static enum dr_code check_command(void *impl, const char *node, const char *text
     return dr_json_scan_has_key(text, PROMOTE_RUNNER)
                ? DR_OK
                : dr_fail(err, DR_INPUT, "this is not the command of a promotion");
-}
-
-static enum dr_code ask_health(void *impl, const char *node, struct dr_health *out,
-                               struct dr_err *err)
-{
-    *out = (struct dr_health){.is_ok = true};
-    return DR_OK;
 }
 
 static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
@@ -473,7 +459,6 @@ const struct dr_runner promote_runner = {
     .name = PROMOTE_RUNNER,
     .open = open_runner,
     .survey = survey,
-    .health = ask_health,
     .check = check_command,
     .batch = run_batch,
 };

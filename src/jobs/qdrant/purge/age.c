@@ -105,44 +105,42 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
 {
     struct dr_age *age = a->age;
     const char *field = age->column;
-    json_t *point = NULL;
+    DR_AUTO(json) json_t *point = NULL;
     unsigned seen = 0;
     age->type = age->type == DR_TIME_DATE ? DR_TIME_TEXT : age->type;
-    enum dr_code rc = probe(
+    DR_TRY(probe(
         a, range_json(field, DR_TIME_TEXT, first_s(age, DR_TIME_TEXT), DR_TIME_PLAUSIBLE_UPTO_S),
-        DR_TIME_TEXT, &seen, err);
-    for (enum dr_time_type t = DR_TIME_SECONDS; rc == DR_OK && t < DR_TIME_TYPES; t++) {
+        DR_TIME_TEXT, &seen, err));
+    for (enum dr_time_type t = DR_TIME_SECONDS; t < DR_TIME_TYPES; t++) {
         if (t != DR_TIME_NANOSECONDS || age->type == t) {
-            rc = probe(a, range_json(field, t, DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S),
-                       t, &seen, err);
+            DR_TRY(probe(a,
+                         range_json(field, t, DR_TIME_PLAUSIBLE_FROM_S, DR_TIME_PLAUSIBLE_UPTO_S),
+                         t, &seen, err));
         }
     }
-    if (rc == DR_OK && seen == 0 && age->type == DR_TIME_UNKNOWN) {
-        rc = find_point(a, json_object(), &point, err);
+    if (seen == 0 && age->type == DR_TIME_UNKNOWN) {
+        DR_TRY(find_point(a, json_object(), &point, err));
     }
     if (point != NULL && a->is_policy) { /* it may have deleted all points that had a value */
         json_decref(point);
-        rc =
+        DR_TRY(
             find_point(a,
                        json_pack("{s:{s:[{s:{s:s}}, {s:s, s:{s:o}}]}}", "filter", "must_not",
                                  "is_empty", "key", field, "key", field, "range", "lte",
                                  time_json(a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS, 0)),
-                       &point, err);
+                       &point, err));
         a->lacks_field = point == NULL;
     }
     if (point != NULL) {
-        json_decref(point);
         return dr_fail(err, DR_REFUSED,
                        "no point has a plausible time in %s; check the name, or set "
                        "\"older_than.type\" if it is right",
                        field);
     }
-    if (rc == DR_OK) {
-        rc = dr_age_choose_type(age, field, seen, &a->type, err);
-    }
+    DR_TRY(dr_age_choose_type(age, field, seen, &a->type, err));
     a->type = a->type == DR_TIME_UNKNOWN ? (a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS)
                                          : a->type;
-    return rc;
+    return DR_OK;
 }
 
 /* Qdrant reads a text without a zone as UTC, and does not say which texts have one. */
@@ -226,6 +224,23 @@ static void find_oldest(const struct aging *a, json_t *filter)
     }
 }
 
+static enum dr_code examine(const struct dr_request *r, struct dr_store *store, struct aging *a,
+                            struct dr_err *err)
+{
+    struct dr_qdrant_purge *d = r->details;
+    DR_TRY(read_index(a, err));
+    DR_TRY(choose_type(a, err));
+    DR_TRY(find_last_day(a, err));
+    json_t *filter = make_filter(a, json_object_get(r->json, "filter"));
+    DR_TRY(dr_json_set(r->json, "planned_filter", filter, err));
+    r->age->reading = dr_time_type_words(a->type);
+    d->lacks_field = a->lacks_field;
+    if (!dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
+        find_oldest(a, filter);
+    }
+    return DR_OK;
+}
+
 static enum dr_code settle_age(const struct dr_request *r, struct dr_store *store,
                                struct dr_err *err)
 {
@@ -234,23 +249,8 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
                       .age = r->age,
                       .is_policy = dr_json_get_flag(r->json, "is_policy")};
     dr_age_fix(r->age, r->planned_at, 0);
-    enum dr_code rc = dr_qdrant_open(r->store_url, &a.client, err);
-    if (rc == DR_OK && (rc = read_index(&a, err)) == DR_OK &&
-        (rc = choose_type(&a, err)) == DR_OK) {
-        rc = find_last_day(&a, err);
-    }
-    DR_AUTO(json)
-    json_t *filter = rc == DR_OK ? make_filter(&a, json_object_get(r->json, "filter")) : NULL;
-    if (rc == DR_OK) {
-        rc = dr_json_set(r->json, "planned_filter", json_incref(filter), err);
-    }
-    if (rc == DR_OK) {
-        r->age->reading = dr_time_type_words(a.type);
-        d->lacks_field = a.lacks_field;
-    }
-    if (rc == DR_OK && !dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
-        find_oldest(&a, filter);
-    }
+    DR_TRY(dr_qdrant_open(r->store_url, &a.client, err));
+    const enum dr_code rc = examine(r, store, &a, err);
     dr_qdrant_close(a.client);
     return rc;
 }

@@ -58,20 +58,6 @@ static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part
     return DR_OK;
 }
 
-static void add_steps(struct dr_plan *p, struct dr_plan_part *part)
-{
-    const struct dr_collection *c = part->surveyed;
-    struct dr_step_source source = {.count = c->chunk_count,
-                                    .step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
-                                    .part = part,
-                                    .arg = c,
-                                    .make = make_step};
-    const int64_t first_erase = dr_plan_add_steps(p, &source);
-    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
-    source.step.wait_for = first_erase;
-    (void)dr_plan_add_steps(p, &source);
-}
-
 enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_qdrant_purge *d = p->request->details;
@@ -108,6 +94,7 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (filter != NULL) {
         dr_plan_add_scope(p, "where", "%s", dr_plan_json_text(p, json_incref(filter)));
     }
-    add_steps(p, part);
+    dr_walk_add_pairs(p, (struct dr_step_source){
+                             .count = c->chunk_count, .part = part, .arg = c, .make = make_step});
     return DR_OK;
 }

@@ -20,9 +20,7 @@ enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struc
     (void)dr_jr_bool(jr, "ids_repeat", false, &(bool){false});
     jr->rc = dr_age_read(jr, r, DR_AGE_COLUMN | DR_AGE_PLAIN_TYPES, err);
     (void)dr_jr_object(jr, "filter", r->age == NULL, &filter);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     const char *engine = dr_url_engine(r->store_url);
     if (engine == NULL || strcmp(engine, "qdrant") != 0) {
         return dr_fail(err, DR_INPUT, "%s.store: expected Qdrant's URL, such as http://host:6333",
@@ -40,18 +38,13 @@ enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_surve
 {
     struct dr_qdrant_purge *d = r->details;
     DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
-    json_t *name = json_object_get(extra, "resolved");
-    if (rc == DR_OK) {
-        d->resolved = dr_arena_strdup(r->arena, json_string_value(name));
-        r->guarded = (struct dr_names){.count = 1, .name = &d->resolved};
-        rc = d->resolved == NULL || json_object_set(r->json, "resolved", name) != 0
-                 ? dr_fail_text(err)
-                 : dr_request_check_name("collection", d->resolved, err);
-    }
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
+    d->resolved = dr_arena_strdup(r->arena, dr_json_get_text(extra, "resolved"));
+    r->guarded = (struct dr_names){.count = 1, .name = &d->resolved};
+    DR_TRY(dr_json_set(r->json, "resolved", json_string(d->resolved), err));
+    DR_TRY(dr_request_check_name("collection", d->resolved, err));
     (void)json_object_del(r->json, "ids_repeat");
-    if (dr_json_get_flag(extra, "ids_repeat")) {
-        DR_TRY(dr_json_set(r->json, "ids_repeat", json_true(), err));
-    }
-    return rc;
+    return dr_json_get_flag(extra, "ids_repeat")
+               ? dr_json_set(r->json, "ids_repeat", json_true(), err)
+               : DR_OK;
 }

@@ -1,27 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reads a point's id, and makes digests of its text. The ledger stores both. Pure. */
+#include "base/hex.h"
 #include "jobs/qdrant/reshard/reshard_private.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <xxhash.h>
 
-enum { DEPTH_MAX = 160 /* Qdrant's parser takes 128 */, UUID_TEXT_BYTES = 38, UUID_DIGITS = 32 };
-
-static bool read_uuid(struct dr_json_span text, struct reshard_id *out)
-{
-    size_t digits = 0;
-    out->byte[0] = 1;
-    for (size_t i = 0; i < text.len && digits < UUID_DIGITS; i++) {
-        const int c = tolower((unsigned char)text.at[i]);
-        if (isxdigit(c)) {
-            uint8_t *byte = &out->byte[1 + digits++ / 2];
-            *byte = (uint8_t)(*byte << 4 | (isdigit(c) ? c - '0' : c - 'a' + 10));
-        }
-    }
-    return digits == UUID_DIGITS && text.len == UUID_TEXT_BYTES;
-}
+enum { DEPTH_MAX = 160 /* Qdrant's parser takes 128 */, UUID_TEXT_BYTES = 38 };
 
 bool reshard_id_read(struct dr_json_span text, struct reshard_id *out)
 {
@@ -32,7 +18,9 @@ bool reshard_id_read(struct dr_json_span text, struct reshard_id *out)
         return false;
     }
     if (text.at[0] == '"') {
-        return read_uuid(text, out);
+        out->byte[0] = 1;
+        return text.len == UUID_TEXT_BYTES &&
+               dr_uuid_parse(text.at + 1, text.len - 2, out->byte + 1);
     }
     memcpy(digits, text.at, text.len);
     const bool is_number = dr_parse_u64(digits, &number);

@@ -141,10 +141,8 @@ enum dr_code reshard_ledger_get(struct reshard_ledger *l, const struct reshard_i
     bool has_row = false;
     *out = (struct reshard_entry){0};
     bind_id(l->get, 1, id);
-    enum dr_code rc = begin(l, err); /* saves a lock for each point */
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&l->sql, l->get, &has_row, err);
-    }
+    DR_TRY(begin(l, err)); /* saves a lock for each point */
+    const enum dr_code rc = dr_sqlite_step(&l->sql, l->get, &has_row, err);
     if (has_row) {
         out->state[RESHARD_OLD] = (uint64_t)sqlite3_column_int64(l->get, 0);
         out->state[RESHARD_NEW] = (uint64_t)sqlite3_column_int64(l->get, 1);
@@ -159,15 +157,11 @@ enum dr_code reshard_ledger_clear(struct reshard_ledger *l, const struct reshard
 {
     static const struct reshard_id beyond_all = {{UINT8_MAX}};
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = begin(l, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_prepare(&l->sql, "DELETE FROM points WHERE id>=? AND id<?", &st, err);
-    }
-    if (rc == DR_OK) {
-        bind_id(st, 1, from);
-        bind_id(st, 2, upto == NULL ? &beyond_all : upto);
-        rc = dr_sqlite_run(&l->sql, st, err);
-    }
+    DR_TRY(begin(l, err));
+    DR_TRY(dr_sqlite_prepare(&l->sql, "DELETE FROM points WHERE id>=? AND id<?", &st, err));
+    bind_id(st, 1, from);
+    bind_id(st, 2, upto == NULL ? &beyond_all : upto);
+    const enum dr_code rc = dr_sqlite_run(&l->sql, st, err);
     (void)sqlite3_finalize(st);
     return rc;
 }
@@ -175,12 +169,12 @@ enum dr_code reshard_ledger_clear(struct reshard_ledger *l, const struct reshard
 enum dr_code reshard_ledger_put(struct reshard_ledger *l, const struct reshard_id *id,
                                 const struct reshard_entry *entry, struct dr_err *err)
 {
-    enum dr_code rc = begin(l, err);
+    DR_TRY(begin(l, err));
     bind_id(l->put, 1, id);
     (void)sqlite3_bind_int64(l->put, 2, (int64_t)entry->state[RESHARD_OLD]);
     (void)sqlite3_bind_int64(l->put, 3, (int64_t)entry->state[RESHARD_NEW]);
     (void)sqlite3_bind_int(l->put, 4, entry->is_pending);
-    return rc == DR_OK ? dr_sqlite_run(&l->sql, l->put, err) : rc;
+    return dr_sqlite_run(&l->sql, l->put, err);
 }
 
 enum dr_code reshard_ledger_forget_seen(struct reshard_ledger *l, struct dr_err *err)
@@ -195,15 +189,11 @@ enum dr_code reshard_ledger_see(struct reshard_ledger *l, const struct reshard_i
     static const char sql[] = "INSERT INTO seen VALUES(?, ?) ON CONFLICT(id) DO UPDATE SET"
                               " key_number=key_number RETURNING key_number";
     bool has_row = false;
-    enum dr_code rc = begin(l, err);
-    if (rc == DR_OK && l->see == NULL) {
-        rc = dr_sqlite_prepare(&l->sql, sql, &l->see, err);
-    }
-    if (rc == DR_OK) {
-        bind_id(l->see, 1, id);
-        (void)sqlite3_bind_int64(l->see, 2, key);
-        rc = dr_sqlite_step(&l->sql, l->see, &has_row, err);
-    }
+    DR_TRY(begin(l, err));
+    DR_TRY(l->see == NULL ? dr_sqlite_prepare(&l->sql, sql, &l->see, err) : DR_OK);
+    bind_id(l->see, 1, id);
+    (void)sqlite3_bind_int64(l->see, 2, key);
+    const enum dr_code rc = dr_sqlite_step(&l->sql, l->see, &has_row, err);
     *first_out = has_row ? sqlite3_column_int64(l->see, 0) : key;
     (void)sqlite3_reset(l->see);
     return rc;

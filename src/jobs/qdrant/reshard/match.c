@@ -22,24 +22,21 @@ static enum dr_code change_named(struct reshard_run *run, const char *method, co
     dr_str_add(&path, list);
     dr_str_add_percent(&path, name);
     dr_str_add(&path, "?wait=true");
-    enum dr_code rc = reshard_change(run, method, dr_str_text(&path), json_incref(body), err);
-    json_decref(body);
-    return rc;
+    return reshard_change(run, method, dr_str_text(&path), body, err);
 }
 
 static enum dr_code remove_extra(struct reshard_run *run, const char *list, json_t *wanted,
                                  json_t *found, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     const char *name;
     json_t *value;
     json_object_foreach(found, name, value)
     {
-        if (rc == DR_OK && json_object_get(wanted, name) == NULL) {
-            rc = change_named(run, "DELETE", list, name, json_object(), err);
+        if (json_object_get(wanted, name) == NULL) {
+            DR_TRY(change_named(run, "DELETE", list, name, json_object(), err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code mend_vectors(struct reshard_run *run, json_t *settings[2], bool is_sparse,
@@ -50,18 +47,18 @@ static enum dr_code mend_vectors(struct reshard_run *run, json_t *settings[2], b
         json_object_get(json_object_get(config_of(settings[run->from]), "params"), list);
     json_t *found = json_object_get(json_object_get(config_of(settings[run->to]), "params"), list);
     json_t *vector;
-    enum dr_code rc = may_remove ? remove_extra(run, "/vectors/", wanted, found, err) : DR_OK;
+    DR_TRY(may_remove ? remove_extra(run, "/vectors/", wanted, found, err) : DR_OK);
     json_object_foreach(wanted, name, vector)
     {
-        if (rc == DR_OK && json_object_get(found, name) == NULL) {
+        if (json_object_get(found, name) == NULL) {
             json_t *type = json_object_get(json_object_get(vector, "index"), "datatype");
-            rc = change_named(run, "PUT", "/vectors/", name,
-                              is_sparse ? json_pack("{s:{s:O*}}", "sparse", "datatype", type)
-                                        : json_pack("{s:O}", "dense", vector),
-                              err);
+            DR_TRY(change_named(run, "PUT", "/vectors/", name,
+                                is_sparse ? json_pack("{s:{s:O*}}", "sparse", "datatype", type)
+                                          : json_pack("{s:O}", "dense", vector),
+                                err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static json_t *schema_of(const json_t *index)
@@ -74,20 +71,19 @@ static enum dr_code mend_indexes(struct reshard_run *run, bool may_remove, struc
 {
     json_t *wanted = json_object_get(run->collection[run->from].info, "payload_schema");
     json_t *found = json_object_get(run->collection[run->to].info, "payload_schema");
-    enum dr_code rc = may_remove ? remove_extra(run, "/index/", wanted, found, err) : DR_OK;
+    DR_TRY(may_remove ? remove_extra(run, "/index/", wanted, found, err) : DR_OK);
     const char *field;
     const json_t *index;
     json_object_foreach(wanted, field, index)
     {
-        if (rc == DR_OK &&
-            !json_equal(schema_of(index), schema_of(json_object_get(found, field)))) {
-            rc = reshard_change(
+        if (!json_equal(schema_of(index), schema_of(json_object_get(found, field)))) {
+            DR_TRY(reshard_change(
                 run, "PUT", "/index?wait=true",
                 json_pack("{s:s, s:O}", "field_name", field, "field_schema", schema_of(index)),
-                err);
+                err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code mend(struct reshard_run *run, json_t *settings[2], bool may_remove,

@@ -195,30 +195,21 @@ static void size_next_page(struct reshard_run *run, const struct reshard_page *p
 }
 
 /* The target is read last, so that little time passes between reading and writing it. */
-static enum dr_code read_page(struct reshard_run *run, enum reshard_mode mode,
+static enum dr_code read_page(struct reshard_run *run, enum reshard_mode mode, uint64_t limit,
                               struct reshard_page *page, struct dr_err *err)
 {
     const struct dr_json_span all_keys = {0};
-    const uint64_t limit = choose_limit(run);
     dr_qdrant_await_write(run->client, run->task.name[run->to]);
-    enum dr_code rc = reshard_list_ids(run, run->from, all_keys, limit, page, err);
-    if (rc == DR_OK) {
-        rc = reshard_list_ids(run, run->to, all_keys, limit, page, err);
-    }
-    if (rc == DR_OK) {
-        rc = reshard_fetch(run, run->from, page, err);
-    }
-    for (size_t i = 0; rc == DR_OK && i < page->count; i++) {
+    DR_TRY(reshard_list_ids(run, run->from, all_keys, limit, page, err));
+    DR_TRY(reshard_list_ids(run, run->to, all_keys, limit, page, err));
+    DR_TRY(reshard_fetch(run, run->from, page, err));
+    for (size_t i = 0; i < page->count; i++) {
         struct reshard_row *row = &page->row[i];
-        rc = reshard_ledger_get(&run->ledger, &row->id, &row->entry, err);
+        DR_TRY(reshard_ledger_get(&run->ledger, &row->id, &row->entry, err));
         row->is_wanted[run->to] =
             (row->is_wanted[run->to] || mode == RESHARD_LATE) && is_of_interest(run, row, mode);
     }
-    if (rc == DR_OK) {
-        rc = reshard_fetch(run, run->to, page, err);
-    }
-    size_next_page(run, page, limit);
-    return rc;
+    return reshard_fetch(run, run->to, page, err);
 }
 
 /* After a crash, drover's own write must not be taken for somebody else's. */
@@ -243,19 +234,18 @@ static enum dr_code read_back(struct reshard_run *run, struct reshard_page *page
         page->row[i].is_wanted[run->to] = page->row[i].action == RESHARD_WRITE;
     }
     DR_TRY(reshard_fetch(run, run->to, page, err));
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < page->count; i++) {
+    for (size_t i = 0; i < page->count; i++) {
         struct reshard_row *row = &page->row[i];
         if (row->action == RESHARD_WRITE && !is_copy(run, row)) {
-            rc = dr_fail(err, DR_CONFLICT,
-                         "point %s was written to %s, but reads differently there than in %s; "
-                         "compare both, then retry the step",
-                         reshard_id_text(&row->id, id), run->task.name[run->to],
-                         run->task.name[run->from]);
+            return dr_fail(err, DR_CONFLICT,
+                           "point %s was written to %s, but reads differently there than in %s; "
+                           "compare both, then retry the step",
+                           reshard_id_text(&row->id, id), run->task.name[run->to],
+                           run->task.name[run->from]);
         }
         row->action = row->action == RESHARD_WRITE ? RESHARD_AGREE : row->action;
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code carry(struct reshard_run *run, enum reshard_mode mode,
@@ -315,27 +305,30 @@ static enum dr_code check_writable(const struct reshard_run *run, const struct r
                    reshard_id_text(&row->id, id), run->task.name[run->from]);
 }
 
+static enum dr_code merge_page(struct reshard_run *run, enum reshard_mode mode,
+                               struct reshard_page *page, int64_t *writes, struct dr_err *err)
+{
+    const uint64_t limit = choose_limit(run);
+    const enum dr_code rc = read_page(run, mode, limit, page, err);
+    size_next_page(run, page, limit);
+    DR_TRY(rc);
+    for (struct reshard_row *row = page->row; row < page->row + page->count; row++) {
+        row->key = choose_key(run, row);
+        row->action = judge(run, row, mode);
+        *writes += row->action == RESHARD_WRITE;
+        DR_TRY(check_writable(run, row, err));
+        DR_TRY(row->action == RESHARD_WRITE ? join_tenant(run, row, err) : DR_OK);
+    }
+    DR_TRY(*writes > 0 ? carry(run, mode, page, err) : DR_OK);
+    return record(run, page, err);
+}
+
 enum dr_code reshard_merge(struct reshard_run *run, enum reshard_mode mode, bool *is_last_out,
                            struct dr_err *err)
 {
     struct reshard_page page = {0};
     int64_t writes = 0;
-    enum dr_code rc = read_page(run, mode, &page, err);
-    for (size_t i = 0; rc == DR_OK && i < page.count; i++) {
-        page.row[i].key = choose_key(run, &page.row[i]);
-        page.row[i].action = judge(run, &page.row[i], mode);
-        writes += page.row[i].action == RESHARD_WRITE;
-        rc = check_writable(run, &page.row[i], err);
-        if (rc == DR_OK && page.row[i].action == RESHARD_WRITE) {
-            rc = join_tenant(run, &page.row[i], err);
-        }
-    }
-    if (rc == DR_OK && writes > 0) {
-        rc = carry(run, mode, &page, err);
-    }
-    if (rc == DR_OK) {
-        rc = record(run, &page, err);
-    }
+    const enum dr_code rc = merge_page(run, mode, &page, &writes, err);
     run->ledger.pass.differences += writes;
     run->report->items = run->lease->is_undo ? (uint64_t)writes : 0;
     *is_last_out = page.is_last;

@@ -87,7 +87,7 @@ struct placement {
     bool is_same_key;
 };
 
-static void placement_fini(const struct placement *p)
+static void dr_auto_placement(const struct placement *p)
 {
     json_decref(p->shards);
     json_decref(p->peers);
@@ -139,26 +139,22 @@ static enum dr_code send_text(struct reshard_run *run, const char *method, const
 static enum dr_code create_key(struct reshard_run *run, struct dr_json_span key, struct dr_err *err)
 {
     const json_t *factor = json_object_get(run->collection[run->from].params, "replication_factor");
-    struct placement p;
+    DR_AUTO(placement) struct placement p = {0};
     struct dr_str body = {0};
     const char *peer, *before = ",\"placement\":[";
     json_t *value;
-    enum dr_code rc = find_placement(run, key, &p, err);
-    if (rc == DR_OK) {
-        dr_str_addf(&body, "{\"shard_key\":%.*s", (int)key.len, key.at);
-        if (p.is_same_key || (json_int_t)p.replicas > json_integer_value(factor)) {
-            dr_str_addf(&body, ",\"replication_factor\":%zu", p.replicas);
-        }
-        json_object_foreach(p.is_pinned ? p.peers : NULL, peer, value)
-        {
-            dr_str_addf(&body, "%s%s", before, peer);
-            before = ",";
-        }
-        dr_str_add(&body, p.is_pinned ? "]}" : "}");
-        rc = send_text(run, "PUT", "/shards" RESHARD_CONSENSUS_WAIT, &body, err);
+    DR_TRY(find_placement(run, key, &p, err));
+    dr_str_addf(&body, "{\"shard_key\":%.*s", (int)key.len, key.at);
+    if (p.is_same_key || (json_int_t)p.replicas > json_integer_value(factor)) {
+        dr_str_addf(&body, ",\"replication_factor\":%zu", p.replicas);
     }
-    placement_fini(&p);
-    return rc;
+    json_object_foreach(p.is_pinned ? p.peers : NULL, peer, value)
+    {
+        dr_str_addf(&body, "%s%s", before, peer);
+        before = ",";
+    }
+    dr_str_add(&body, p.is_pinned ? "]}" : "}");
+    return send_text(run, "PUT", "/shards" RESHARD_CONSENSUS_WAIT, &body, err);
 }
 
 enum dr_code reshard_add_key(struct reshard_run *run, struct dr_json_span key, struct dr_err *err)
@@ -240,17 +236,16 @@ static const char *find_peer(json_t *peers, const json_t *others)
  */
 static bool has_only_shrunk(const struct placement *p)
 {
-    json_t *former = json_object(), *replicas;
+    DR_AUTO(json) json_t *former = json_object();
+    json_t *replicas;
     const char *shard;
     json_object_foreach(p->shards, shard, replicas)
     {
         (void)json_object_update(former, replicas);
     }
-    const bool has_shrunk = p->total < json_object_size(former) &&
-                            json_object_size(p->shards) * p->replicas > p->total &&
-                            find_peer(p->peers, former) == NULL;
-    json_decref(former);
-    return has_shrunk;
+    return p->total < json_object_size(former) &&
+           json_object_size(p->shards) * p->replicas > p->total &&
+           find_peer(p->peers, former) == NULL;
 }
 
 struct repair {
@@ -294,22 +289,20 @@ static enum dr_code find_first_repair(const struct reshard_run *run, struct repa
 {
     const struct dr_qdrant_collection *target = &run->collection[run->to];
     const size_t count = target->is_custom ? json_array_size(target->keys) : 1;
-    enum dr_code rc = DR_OK;
     for (size_t side = 0; side < 2; side++) {
         if (dr_json_get_length(run->collection[side].cluster, "shard_transfers") > 0) {
             dr_copy_text(out->reason, sizeof out->reason, "a shard is being transferred");
         }
     }
-    for (size_t i = 0; rc == DR_OK && i < count && out->reason[0] == '\0'; i++) {
-        struct placement p;
-        rc = find_placement(run, key_at(target->keys, i), &p, err);
+    for (size_t i = 0; i < count && out->reason[0] == '\0'; i++) {
+        DR_AUTO(placement) struct placement p = {0};
+        DR_TRY(find_placement(run, key_at(target->keys, i), &p, err));
         const bool is_new_key = run->to == RESHARD_NEW && run->task.default_key != NULL;
-        if (rc == DR_OK && (p.is_same_key || is_new_key || !target->is_custom)) {
+        if (p.is_same_key || is_new_key || !target->is_custom) {
             find_repair(run, &p, out);
         }
-        placement_fini(&p);
     }
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code reshard_match_replicas(struct reshard_run *run, struct dr_err *err)

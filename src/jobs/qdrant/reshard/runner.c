@@ -27,11 +27,10 @@ static enum dr_code find_aliases(const struct reshard_run *run, size_t count_out
                                  struct dr_err *err)
 {
     DR_AUTO(json) json_t *aliases = NULL;
-    enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
+    DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     for (size_t side = 0; side < 2; side++) {
         count_out[side] = reshard_count_aliases(aliases, run->task.name[side]);
     }
-    DR_TRY(rc);
     if (run->task.has_aliases && count_out[0] + count_out[1] == 0) {
         return dr_fail(err, DR_CONFLICT,
                        "no alias points to %s or %s any more; create one, then retry the step",
@@ -61,9 +60,8 @@ static enum dr_code converge(struct reshard_run *run, enum reshard_mode mode, bo
 {
     enum reshard_outcome outcome = RESHARD_UNFINISHED;
     char reason[DR_REASON_BYTES];
-    enum dr_code rc = reshard_pass_batch(run, mode, &outcome, err);
-    *is_equal_out = rc == DR_OK && outcome == RESHARD_EQUAL;
-    DR_TRY(rc);
+    DR_TRY(reshard_pass_batch(run, mode, &outcome, err));
+    *is_equal_out = outcome == RESHARD_EQUAL;
     if (outcome != RESHARD_DIFFERENT || run->ledger.pass.number % RESHARD_PASSES_MAX != 0) {
         return DR_OK;
     }
@@ -85,15 +83,15 @@ static enum dr_code step_create(struct reshard_run *run, struct dr_err *err)
 static enum dr_code pass_once(struct reshard_run *run, enum reshard_mode mode, struct dr_err *err)
 {
     enum reshard_outcome outcome = RESHARD_EQUAL;
-    enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
-    if (rc == DR_OK && is_before_switch(run) && run->described_at == 0) {
-        rc = reshard_match(run, false, err); /* the points may have got another vector */
+    DR_TRY(is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK);
+    if (is_before_switch(run) && run->described_at == 0) {
+        DR_TRY(reshard_match(run, false, err)); /* the points may have got another vector */
     }
-    if (rc == DR_OK && is_before_switch(run)) {
-        rc = reshard_pass_batch(run, mode, &outcome, err);
+    if (is_before_switch(run)) {
+        DR_TRY(reshard_pass_batch(run, mode, &outcome, err));
     }
     run->report->is_done = outcome != RESHARD_UNFINISHED;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code step_copy(struct reshard_run *run, struct dr_err *err)
@@ -115,17 +113,17 @@ static bool is_optimizing(const struct dr_qdrant_collection *c)
 /* Searches would be slow in a collection whose vectors are not indexed yet. */
 static enum dr_code step_index(struct reshard_run *run, struct dr_err *err)
 {
-    enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
-    if (rc == DR_OK && is_before_switch(run)) {
-        rc = reshard_match(run, false, err);
+    DR_TRY(is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK);
+    if (is_before_switch(run)) {
+        DR_TRY(reshard_match(run, false, err));
     }
-    while (rc == DR_OK && is_optimizing(&run->collection[RESHARD_NEW])) {
-        rc = run->env->wait(run->env->arg, "Qdrant is indexing the new collection")
-                 ? reshard_describe(run, err)
-                 : dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
+    while (is_optimizing(&run->collection[RESHARD_NEW])) {
+        DR_TRY(run->env->wait(run->env->arg, "Qdrant is indexing the new collection")
+                   ? reshard_describe(run, err)
+                   : dr_fail(err, DR_STOPPED, "the operation is not meant to be running"));
     }
     run->report->is_done = true;
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code step_pause(struct reshard_run *run, struct dr_err *err)
@@ -183,9 +181,9 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
 {
     char text[DR_REASON_BYTES];
     size_t aliases[2];
-    enum dr_code rc = find_aliases(run, aliases, err);
+    DR_TRY(find_aliases(run, aliases, err));
     const bool may_have_moved = run->ledger.stage == moving;
-    if (rc == DR_OK && (!may_have_moved || aliases[run->from] > 0)) {
+    if (!may_have_moved || aliases[run->from] > 0) {
         const bool is_in_use = may_have_moved || (mode == RESHARD_BACK &&
                                                   (aliases[run->to] > 0 || !run->task.has_aliases));
         bool is_equal = false;
@@ -194,33 +192,27 @@ static enum dr_code cross(struct reshard_run *run, enum reshard_mode mode,
         if (!is_equal) {
             return DR_OK;
         }
-        rc = run->env->still_mine(run->env->arg, err);
-        if (rc == DR_OK) {
-            rc = reach_stage(run, moving, err);
-        }
+        DR_TRY(run->env->still_mine(run->env->arg, err));
+        DR_TRY(reach_stage(run, moving, err));
         dr_fault_mark("reshard.moving");
-        if (rc == DR_OK) {
-            rc = reshard_move_aliases(run, err);
-        }
+        DR_TRY(reshard_move_aliases(run, err));
         dr_fault_mark("reshard.moved");
     }
-    if (rc == DR_OK) {
-        rc = reach_stage(run, moving + 1, err);
-    }
+    DR_TRY(reach_stage(run, moving + 1, err));
     (void)snprintf(text, sizeof text, "the aliases point to %s", run->task.name[run->to]);
-    return rc == DR_OK && run->task.has_aliases
+    return run->task.has_aliases
                ? dr_queue_audit(run->queue, run->lease->op_id, DR_BY_GUARD, text, err)
-               : rc;
+               : DR_OK;
 }
 
 static enum dr_code step_switch(struct reshard_run *run, struct dr_err *err)
 {
-    enum dr_code rc = is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK;
-    if (rc == DR_OK && run->ledger.stage != RESHARD_SWITCHED) {
-        rc = cross(run, RESHARD_MIRROR, RESHARD_SWITCHING, err);
+    DR_TRY(is_before_switch(run) ? check_unused(run, RESHARD_NEW, err) : DR_OK);
+    if (run->ledger.stage != RESHARD_SWITCHED) {
+        DR_TRY(cross(run, RESHARD_MIRROR, RESHARD_SWITCHING, err));
     }
     run->report->is_done = run->ledger.stage == RESHARD_SWITCHED;
-    return rc;
+    return DR_OK;
 }
 
 /* Carries over what was written behind the last pass, or was on its way during the switch. */
@@ -256,9 +248,9 @@ static enum dr_code check_source(struct reshard_run *run, bool *is_safe_out, str
 static enum dr_code step_check(struct reshard_run *run, struct dr_err *err)
 {
     bool exists = false;
-    enum dr_code rc = reshard_exists(run->client, run->task.name[run->from], &exists, err);
+    DR_TRY(reshard_exists(run->client, run->task.name[run->from], &exists, err));
     run->report->is_done = !exists;
-    return rc == DR_OK && exists ? check_source(run, &run->report->is_done, err) : rc;
+    return exists ? check_source(run, &run->report->is_done, err) : DR_OK;
 }
 
 /* Leaves *is_gone_out false while a check is under way. */
@@ -269,7 +261,7 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
                                         .path = "?timeout=60",
                                         .is_write = true};
     const bool was_used = run->ledger.stage != RESHARD_CREATED;
-    json_t *aliases = NULL;
+    DR_AUTO(json) json_t *aliases = NULL;
     bool has_target = true;
     *is_gone_out = true;
     if (was_used && !is_checked(run)) {
@@ -278,21 +270,17 @@ static enum dr_code drop_source(struct reshard_run *run, bool *is_gone_out, stru
     if (!*is_gone_out) {
         return DR_OK;
     }
-    enum dr_code rc = reshard_exists(run->client, run->task.name[run->to], &has_target, err);
-    if (rc == DR_OK && !has_target) {
-        rc = dr_fail(err, DR_CONFLICT, "%s is gone, so %s may be the last copy and is kept",
-                     run->task.name[run->to], call.collection);
+    DR_TRY(reshard_exists(run->client, run->task.name[run->to], &has_target, err));
+    if (!has_target) {
+        return dr_fail(err, DR_CONFLICT, "%s is gone, so %s may be the last copy and is kept",
+                       run->task.name[run->to], call.collection);
     }
-    if (rc == DR_OK) {
-        rc = reshard_list_aliases(run->client, &aliases, err);
+    DR_TRY(reshard_list_aliases(run->client, &aliases, err));
+    if (reshard_count_aliases(aliases, call.collection) > 0) {
+        DR_TRY(check_unused(run, run->from, err));
     }
-    if (rc == DR_OK && reshard_count_aliases(aliases, call.collection) > 0) {
-        rc = check_unused(run, run->from, err);
-    }
-    json_decref(aliases);
-    if (rc == DR_OK && (rc = reshard_guard_held(run, run->from, err)) == DR_OK) {
-        rc = dr_qdrant_send(run->client, &call, NULL, err);
-    }
+    DR_TRY(reshard_guard_held(run, run->from, err));
+    const enum dr_code rc = dr_qdrant_send(run->client, &call, NULL, err);
     dr_fault_mark("reshard.dropped");
     return rc;
 }
@@ -308,19 +296,17 @@ static enum dr_code step_drop(struct reshard_run *run, struct dr_err *err)
 {
     const bool is_undo = run->lease->is_undo;
     bool exists = false;
-    enum dr_code rc = reshard_exists(run->client, run->task.name[run->from], &exists, err);
+    DR_TRY(reshard_exists(run->client, run->task.name[run->from], &exists, err));
     bool is_gone = !exists || (is_undo && run->ledger.stage == RESHARD_NONE);
-    if (rc == DR_OK && !is_gone) {
-        rc = run->ledger.sql.db == NULL ? open_ledger(run, false, err) : DR_OK;
+    if (!is_gone) {
+        DR_TRY(run->ledger.sql.db == NULL ? open_ledger(run, false, err) : DR_OK);
+        DR_TRY(drop_source(run, &is_gone, err));
     }
-    if (rc == DR_OK && !is_gone) {
-        rc = drop_source(run, &is_gone, err);
-    }
-    if (rc == DR_OK && is_gone && !is_undo && run->task.takes_name) {
-        rc = reshard_add_alias(run, run->task.name[RESHARD_OLD], RESHARD_NEW, err);
+    if (is_gone && !is_undo && run->task.takes_name) {
+        DR_TRY(reshard_add_alias(run, run->task.name[RESHARD_OLD], RESHARD_NEW, err));
     }
     run->report->is_done = is_gone;
-    return rc == DR_OK && is_gone ? reshard_ledger_remove(&run->ledger, err) : rc;
+    return is_gone ? reshard_ledger_remove(&run->ledger, err) : DR_OK;
 }
 
 /* --- the runner ------------------------------------------------------------------------------ */
@@ -394,22 +380,24 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return dr_fail(err, DR_UNSUPPORTED, "this drover does not know the step \"%.32s\"", run->verb);
 }
 
+static enum dr_code check_hold(struct reshard_run *run, const char *text, struct dr_err *err)
+{
+    char date[DATE_BYTES];
+    DR_TRY(read_command(run, text, err));
+    DR_TRY(open_ledger(run, false, err));
+    const dr_wall_ms until = run->ledger.switched_at + run->task.hold_s * DR_SECOND_MS;
+    return dr_wall_now() >= until
+               ? DR_OK
+               : dr_fail(err, DR_BRAKED, "switched to %s; %s is held until %s",
+                         run->task.name[RESHARD_NEW], run->task.name[RESHARD_OLD],
+                         dr_wall_text(until, date, sizeof date));
+}
+
 /* The only command is the hold. It counts from the switch. */
 static enum dr_code run_command(void *impl, const char *node, const char *text, struct dr_err *err)
 {
-    struct reshard_run *run = impl;
-    char date[DATE_BYTES];
-    enum dr_code rc = read_command(run, text, err);
-    if (rc == DR_OK) {
-        rc = open_ledger(run, false, err);
-    }
-    const dr_wall_ms until = run->ledger.switched_at + run->task.hold_s * DR_SECOND_MS;
-    if (rc == DR_OK && dr_wall_now() < until) {
-        rc = dr_fail(err, DR_BRAKED, "switched to %s; %s is held until %s",
-                     run->task.name[RESHARD_NEW], run->task.name[RESHARD_OLD],
-                     dr_wall_text(until, date, sizeof date));
-    }
-    end_step(run);
+    const enum dr_code rc = check_hold(impl, text, err);
+    end_step(impl);
     return rc;
 }
 

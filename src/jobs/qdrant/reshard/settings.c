@@ -37,6 +37,7 @@ static bool member_differs(json_t *wanted, json_t *found, const char *name, bool
                            struct dr_str *path_out)
 {
     json_t *a = dr_json_get_present(wanted, name), *b = dr_json_get_present(found, name);
+    DR_AUTO(json)
     json_t *neutral = is_literal || (a == NULL) == (b == NULL) ? NULL : neutral_value(name);
     DR_AUTO(str) struct dr_str rest = {0};
     const bool is_different =
@@ -45,7 +46,6 @@ static bool member_differs(json_t *wanted, json_t *found, const char *name, bool
     if (is_different && path_out != NULL) {
         dr_str_addf(path_out, "%s%s%s", name, rest.len > 0 ? "." : "", dr_str_text(&rest));
     }
-    json_decref(neutral);
     return is_different;
 }
 

@@ -31,15 +31,14 @@ static enum dr_code read_list(struct dr_qdrant *q, const char *path, const char 
                               const char *value, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *result = NULL;
-    enum dr_code rc =
-        dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err);
+    *out = NULL;
+    DR_TRY(dr_qdrant_ask(q, &(struct dr_qdrant_call){.method = "GET", .path = path}, &result, err));
     const json_t *list = json_object_get(result, path + 1);
-    *out = rc == DR_OK ? json_object() : NULL;
+    *out = json_object();
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
         dr_json_put(out, dr_json_get_text(entry, key), json_string(dr_json_get_text(entry, value)));
     }
-    DR_TRY(rc);
     if (!json_is_array(list)) {
         return dr_fail(err, DR_UNSUPPORTED, "the server does not list %s as Qdrant does", path);
     }
@@ -110,7 +109,7 @@ enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
     DR_AUTO(json) json_t *actions = json_array();
     const char *alias;
     const json_t *target;
-    enum dr_code rc = reshard_list_aliases(run->client, &aliases, err);
+    DR_TRY(reshard_list_aliases(run->client, &aliases, err));
     json_object_foreach(aliases, alias, target)
     {
         if (strcmp(json_string_value(target), run->task.name[RESHARD_OLD]) == 0 ||
@@ -118,7 +117,6 @@ enum dr_code reshard_move_aliases(struct reshard_run *run, struct dr_err *err)
             dr_json_push(&actions, alias_action(alias, run->task.name[run->to]));
         }
     }
-    DR_TRY(rc);
     if (actions == NULL || json_array_size(actions) > 0) {
         DR_TRY(send_actions(run, json_incref(actions), err));
     }
@@ -185,9 +183,9 @@ static void add_setting(struct dr_json_span name, struct dr_json_span value, str
 static enum dr_code create_collection(struct reshard_run *run, struct dr_err *err)
 {
     struct dr_qdrant_call call = {.method = "GET", .collection = run->task.name[RESHARD_OLD]};
-    struct dr_qdrant_answer old = {0};
+    DR_AUTO(qdrant_answer) struct dr_qdrant_answer old = {0};
     DR_AUTO(str) struct dr_str body = {0};
-    enum dr_code rc = dr_qdrant_send(run->client, &call, &old, err);
+    DR_TRY(dr_qdrant_send(run->client, &call, &old, err));
     struct dr_json_span config = dr_json_scan_member(old.result, "config");
     struct dr_json_span params = dr_json_scan_member(config, "params");
     dr_str_addf(&body, "{\"shard_number\":%lld", (long long)run->task.shards);
@@ -204,11 +202,7 @@ static enum dr_code create_collection(struct reshard_run *run, struct dr_err *er
                                    .collection = run->task.name[RESHARD_NEW],
                                    .path = RESHARD_CONSENSUS_WAIT,
                                    .is_write = true};
-    if (rc == DR_OK) {
-        rc = dr_qdrant_send_built(run->client, call, &body, NULL, err);
-    }
-    dr_qdrant_answer_fini(&old);
-    return rc;
+    return dr_qdrant_send_built(run->client, call, &body, NULL, err);
 }
 
 /* The ledger says beforehand that the name was free, so a collection of somebody else is never

@@ -138,21 +138,19 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
     const uint64_t limit = wanted < v->old.batch_points ? wanted : v->old.batch_points;
     struct reshard_id offset = {0};
     char id[RESHARD_ID_TEXT_BYTES];
-    enum dr_code rc = DR_OK;
-    for (uint64_t asked = 0; rc == DR_OK && !v->is_sample_whole && asked < wanted; asked += limit) {
-        struct dr_qdrant_answer answer;
+    for (uint64_t asked = 0; !v->is_sample_whole && asked < wanted; asked += limit) {
+        DR_AUTO(qdrant_answer) struct dr_qdrant_answer answer = {0};
         struct dr_str body = {0};
         /* Qdrant takes any other name than a plain one only in quotes. */
         dr_str_addf(
             &body, "{\"offset\":%s,\"limit\":%" PRIu64 ",\"with_payload\":[\"\\\"%.*s\\\"\"]}",
             reshard_id_text(&offset, id), limit, (int)strcspn(v->job->field, "."), v->job->field);
-        rc = dr_qdrant_send_built(v->client, call, &body, &answer, err);
+        DR_TRY(dr_qdrant_send_built(v->client, call, &body, &answer, err));
         note_tenants(v, dr_json_scan_member(answer.result, "points"));
         v->is_sample_whole =
             !reshard_id_read(dr_json_scan_member(answer.result, "next_page_offset"), &offset);
-        dr_qdrant_answer_fini(&answer);
     }
-    return rc == DR_OK && v->tenants == NULL ? dr_fail_text(err) : rc;
+    return v->tenants == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
@@ -280,9 +278,8 @@ static enum dr_code find_collection(struct surveyor *v, struct dr_err *err)
 
 static enum dr_code look(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = find_collection(v, err);
+    DR_TRY(find_collection(v, err));
     const char *lossy = dr_qdrant_lossy_datatype(v->old.params);
-    DR_TRY(rc);
     if (lossy != NULL) {
         return dr_fail(
             err, DR_REFUSED,

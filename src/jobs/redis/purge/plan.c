@@ -27,10 +27,7 @@ struct steps {
 static void add_slice(struct dr_plan *p, struct steps *s, struct slice slice)
 {
     s->slice = dr_plan_grow(p, s->slice, s->count, sizeof *s->slice);
-    s->count = s->slice == NULL ? 0 : s->count;
-    if (s->slice != NULL) {
-        s->slice[s->count++] = slice;
-    }
+    s->slice[s->count++] = slice;
 }
 
 static enum dr_code cut_list(struct dr_plan *p, struct steps *s, struct dr_err *err)
@@ -59,6 +56,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     const struct slice *slice = &s->slice[k];
     const bool is_erasing = step->kind == DR_STEP_ERASE;
     const bool is_listed = slice->count > 0;
+    DR_AUTO(json)
     json_t *spec =
         is_listed ? dr_redis_purge_spec(s->request, slice->first, slice->count, 1) : NULL;
     DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
@@ -83,7 +81,6 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
     }
     dr_walk_print_query(step, &range, texts);
     texts->has_failed |= is_listed && text == NULL;
-    json_decref(spec);
 }
 
 static enum dr_code choose_slices(struct dr_plan *p, struct steps *s, struct dr_err *err)
@@ -109,19 +106,6 @@ static enum dr_code choose_slices(struct dr_plan *p, struct steps *s, struct dr_
     return DR_OK;
 }
 
-static void add_steps(struct dr_plan *p, struct steps *s)
-{
-    struct dr_step_source source = {.count = s->count,
-                                    .step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
-                                    .part = &s->part,
-                                    .arg = s,
-                                    .make = make_step};
-    const int64_t first_erase = dr_plan_add_steps(p, &source);
-    source.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
-    source.step.wait_for = first_erase;
-    (void)dr_plan_add_steps(p, &source);
-}
-
 enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct dr_redis_purge *d = p->request->details;
@@ -145,7 +129,8 @@ enum dr_code dr_redis_purge_plan(struct dr_plan *p, struct dr_err *err)
     dr_redis_purge_add_scope(p);
     dr_redis_warn_of_servers(p, &s->part);
     if (!is_exact || s->part.estimated > 0) {
-        add_steps(p, s);
+        dr_walk_add_pairs(p, (struct dr_step_source){
+                                 .count = s->count, .part = &s->part, .arg = s, .make = make_step});
     }
     return DR_OK;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/request/age.h"
 #include "jobs/redis/purge/names.h"
 #include "jobs/redis/purge/servers.h"
@@ -41,16 +42,11 @@ static enum dr_code check_list(struct dr_jr *jr, const char *key, size_t count_m
 
 static enum dr_code check_types(struct dr_jr *jr)
 {
-    static const char *const known[] = {"string", "list", "set", "zset", "hash", "stream"};
     DR_TRY(check_list(jr, "types", TYPES_MAX));
     const json_t *types = json_object_get(jr->object, "types");
     for (size_t i = 0; i < json_array_size(types); i++) {
         const char *type = json_string_value(json_array_get(types, i));
-        size_t k = 0;
-        while (k < TYPES_MAX && strcmp(known[k], type) != 0) {
-            k++;
-        }
-        if (k == TYPES_MAX) {
+        if (strchr(type, ' ') != NULL || !dr_is_listed(type, "string list set zset hash stream")) {
             return dr_fail(jr->err, DR_INPUT,
                            "%s.types: \"%.40s\" is not string, list, set, zset, hash or stream",
                            jr->path, type);
@@ -86,10 +82,9 @@ static enum dr_code read_conditions(struct dr_jr *jr, struct dr_request *r)
     if (!is_expiring(r)) {
         return DR_OK;
     }
-    enum dr_code rc = read_span(jr, r, "expire", EXPIRE_DAYS_MAX, &d->expire_ms);
+    DR_TRY(read_span(jr, r, "expire", EXPIRE_DAYS_MAX, &d->expire_ms));
     d->spread_ms = d->expire_ms / SPREAD_DIVISOR;
     d->spread_ms = d->spread_ms > SPREAD_MS_MIN ? d->spread_ms : SPREAD_MS_MIN;
-    DR_TRY(rc);
     if (d->expire_ms == 0) {
         return dr_fail(jr->err, DR_INPUT, "%s.expire is missing", jr->path);
     }
@@ -115,6 +110,12 @@ static json_t *planned_age(dr_wall_ms now)
 {
     return json_pack("{s:I, s:i}", "now_ms", (json_int_t)now, "offset_s",
                      dr_age_offset_here_s(now));
+}
+
+static json_t *planned_expiry(const struct dr_redis_purge *d, dr_wall_ms now)
+{
+    return json_pack("{s:I, s:I}", "from_ms", (json_int_t)d->expire_ms + now, "spread_ms",
+                     (json_int_t)d->spread_ms);
 }
 
 static int compare_listed(const void *a, const void *b)
@@ -278,9 +279,7 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
     (void)json_object_del(spec, "planned_on");
     (void)json_object_del(spec, "planned_expiry");
     if (is_expiring(r)) {
-        dr_json_put(&spec, "planned_expiry",
-                    json_pack("{s:I, s:I}", "from_ms", (json_int_t)d->expire_ms + r->planned_at,
-                              "spread_ms", (json_int_t)d->spread_ms));
+        dr_json_put(&spec, "planned_expiry", planned_expiry(d, r->planned_at));
     }
     if (r->age != NULL) {
         dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
@@ -319,12 +318,10 @@ enum dr_code dr_redis_purge_resolve(struct dr_request *r, const struct dr_survey
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     const json_int_t now_ms = dr_json_get_integer(json_object_get(extra, "census"), "now_ms");
-    if (json_object_set(r->json, "planned_on", json_object_get(extra, "planned_on")) != 0 ||
-        (is_expiring(r) &&
-         json_object_set_new(r->json, "planned_expiry",
-                             json_pack("{s:I, s:I}", "from_ms", now_ms + (json_int_t)d->expire_ms,
-                                       "spread_ms", (json_int_t)d->spread_ms)) != 0)) {
-        return dr_fail_text(err);
+    DR_TRY(
+        dr_json_set(r->json, "planned_on", json_incref(json_object_get(extra, "planned_on")), err));
+    if (is_expiring(r)) {
+        DR_TRY(dr_json_set(r->json, "planned_expiry", planned_expiry(d, now_ms), err));
     }
     if (r->age != NULL) {
         DR_TRY(resolve_age(r, json_object_get(json_object_get(extra, "census"), "age"), err));

@@ -22,18 +22,17 @@ static enum dr_code read_names(const json_t *job, const char *key, struct dr_are
 {
     const json_t *list = json_object_get(job, key);
     *out = (struct names){dr_arena_alloc(a, (json_array_size(list) + 1) * sizeof *out->at), 0};
-    enum dr_code rc = out->at == NULL ? dr_fail_text(err) : DR_OK;
-    for (; rc == DR_OK && out->count < json_array_size(list); out->count++) {
+    for (; out->count < json_array_size(list); out->count++) {
         const char *text = json_string_value(json_array_get(list, out->count));
-        const char *copy = text == NULL ? NULL : dr_arena_strdup(a, text);
-        rc = text == NULL   ? dr_fail(err, DR_INPUT, "a string is needed")
-             : copy == NULL ? dr_fail_text(err)
-                            : dr_redis_name_parse(copy, a, &out->at[out->count], err);
+        const enum dr_code rc = text == NULL ? dr_fail(err, DR_INPUT, "a string is needed")
+                                             : dr_redis_name_parse(dr_arena_strdup(a, text), a,
+                                                                   &out->at[out->count], err);
+        if (rc == DR_INPUT) {
+            dr_wrap(err, "\"%s\", entry %zu", key, out->count + 1);
+        }
+        DR_TRY(rc);
     }
-    if (rc == DR_INPUT) {
-        dr_wrap(err, "\"%s\", entry %zu", key, out->count);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static bool matches_any(const struct names *patterns, const char *key, size_t bytes)

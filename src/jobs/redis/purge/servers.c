@@ -47,8 +47,7 @@ enum dr_code dr_redis_join_urls(struct dr_draft *d, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str url = {0};
     DR_TRY(join_urls(json_object_get(d->given, "url"), &url, err));
-    DR_TRY(dr_json_set(d->job, "store", json_string(dr_str_text(&url)), err));
-    return DR_OK;
+    return dr_json_set(d->job, "store", json_string(dr_str_text(&url)), err);
 }
 
 enum dr_code dr_redis_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

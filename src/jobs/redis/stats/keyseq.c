@@ -41,15 +41,13 @@ static enum dr_code read_period(const json_t *job, const char *path, struct dr_k
         return dr_fail(err, DR_INPUT, "%s.%s: missing; a period needs \"from\" and \"to\"", path,
                        from == NULL ? "from" : "to");
     }
-    enum dr_code rc = read_moment(from, path, "from", &s->from, err);
-    if (rc == DR_OK) {
-        rc = read_moment(to, path, "to", &s->to, err);
+    DR_TRY(read_moment(from, path, "from", &s->from, err));
+    DR_TRY(read_moment(to, path, "to", &s->to, err));
+    if (s->from > s->to) {
+        return dr_fail(err, DR_INPUT, "%s.from: out of order: it is later than \"to\"", path);
     }
-    if (rc == DR_OK && s->from > s->to) {
-        rc = dr_fail(err, DR_INPUT, "%s.from: out of order: it is later than \"to\"", path);
-    }
-    s->has_period = rc == DR_OK;
-    return rc;
+    s->has_period = true;
+    return DR_OK;
 }
 
 static void read_rules(struct dr_jr *r, struct dr_keyseq *s)

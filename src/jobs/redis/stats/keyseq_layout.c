@@ -291,21 +291,13 @@ static enum dr_code read_section(const json_t *j, const char *where, struct dr_k
     dr_jr_init(&r, j, where, err);
     (void)dr_jr_any(&r, "path", true, &path);
     (void)dr_jr_array(&r, "periods", true, KEYSEQ_PERIODS, &periods);
-    enum dr_code rc = dr_jr_finish(&r);
-    if (rc == DR_OK) {
-        rc = dr_keyseq_copy_text(path, where, s->arena, &sec->path, err);
-    }
-    if (rc == DR_OK) {
-        rc = cut_path(s, sec, where, err);
-    }
-    if (rc == DR_OK) {
-        rc = read_periods(periods, sec, where, err);
-    }
-    if (rc == DR_OK) {
-        rc = compare_sections(s, sec, where, err);
-    }
-    s->section_count += rc == DR_OK;
-    return rc;
+    DR_TRY(dr_jr_finish(&r));
+    DR_TRY(dr_keyseq_copy_text(path, where, s->arena, &sec->path, err));
+    DR_TRY(cut_path(s, sec, where, err));
+    DR_TRY(read_periods(periods, sec, where, err));
+    DR_TRY(compare_sections(s, sec, where, err));
+    s->section_count++;
+    return DR_OK;
 }
 
 /* What the job's layout does not say is as shipped. */
@@ -325,13 +317,11 @@ static enum dr_code read_texts(const json_t *prefix, const json_t *marked, const
 {
     char where[WHERE_BYTES];
     (void)snprintf(where, sizeof where, "%.400s.marked_set", path);
-    enum dr_code rc = dr_keyseq_copy_text(marked, where, s->arena, &s->marked_set, err);
-    if (rc == DR_OK) {
-        (void)snprintf(where, sizeof where, "%.400s.prefix", path);
-        rc = dr_keyseq_copy_text(prefix, where, s->arena, &s->prefix, err);
-    }
-    s->prefix_bytes = rc == DR_OK ? strlen(s->prefix) : 0;
-    return rc;
+    DR_TRY(dr_keyseq_copy_text(marked, where, s->arena, &s->marked_set, err));
+    (void)snprintf(where, sizeof where, "%.400s.prefix", path);
+    DR_TRY(dr_keyseq_copy_text(prefix, where, s->arena, &s->prefix, err));
+    s->prefix_bytes = strlen(s->prefix);
+    return DR_OK;
 }
 
 enum dr_code dr_keyseq_read_layout(const json_t *layout, const char *path, struct dr_keyseq *s,

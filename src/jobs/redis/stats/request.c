@@ -106,7 +106,7 @@ static enum dr_code read_log(struct dr_jr *jr, struct dr_request *r, struct dr_e
                        jr->path);
     }
     dr_redis_stats_of(r)->log_deleted = dr_arena_strdup(r->arena, name);
-    return dr_redis_stats_of(r)->log_deleted == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* The services in the order of the job, from the sequence that has checked them. */
@@ -183,7 +183,7 @@ static const char *make_stats_target(const struct dr_request *r)
 {
     const struct dr_redis_stats *p = r->details;
     if (p->marked) {
-        return dr_arena_strdup(r->arena, "marked services");
+        return "marked services";
     }
     if (p->service_count == 0) {
         return dr_arena_strdup(r->arena, "all services");
@@ -193,7 +193,7 @@ static const char *make_stats_target(const struct dr_request *r)
     }
     const char *text = dr_arena_printf(
         r->arena, "%s %s", p->service_count == 1 ? "service" : "services", p->service[0]);
-    for (uint32_t i = 1; i < p->service_count && text != NULL; i++) {
+    for (uint32_t i = 1; i < p->service_count; i++) {
         text = dr_arena_printf(r->arena, "%s, %s", text, p->service[i]);
     }
     return text;
@@ -208,7 +208,7 @@ enum dr_code dr_redis_stats_parse(struct dr_jr *jr, struct dr_request *r, struct
     DR_TRY(read_log(jr, r, err));
     DR_TRY(read_selection(jr, r, err));
     r->target = make_stats_target(r);
-    return r->target == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 /* --- marked services ------------------------------------------------------------------------- */
@@ -256,20 +256,15 @@ static enum dr_code take_marked(struct dr_request *r, const char **name, size_t 
                                 struct dr_err *err)
 {
     DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
-    DR_AUTO(json) json_t *json = json_deep_copy(r->json);
-    DR_AUTO(json) json_t *list = json_array();
-    if (json == NULL) {
-        return dr_fail_text(err);
-    }
+    DR_AUTO(json) json_t *json = json_copy(r->json);
+    json_t *list = json_array();
+    DR_TRY(dr_json_set(json, "services", list, err));
     for (size_t i = 0; i < count; i++) {
         DR_TRY(dr_json_add(list, json_string(name[i]), err));
     }
-    DR_TRY(dr_json_set(json, "services", json_incref(list), err));
     DR_TRY(dr_keyseq_create(json, "marked set", &seq, err));
     copy_services(r, seq);
-    json_decref(r->json);
-    r->json = json_incref(json);
-    return DR_OK;
+    return dr_json_set(r->json, "services", json_incref(list), err);
 }
 
 /* As JSON, so that control characters do not reach a terminal. */
@@ -351,13 +346,10 @@ static enum dr_code add_encoded_names(json_t *names, struct dr_err *err)
             continue;
         }
         DR_AUTO(free) char *encoded = dr_strdup(name);
-        for (char *at = encoded; at != NULL && *at != '\0'; at++) {
+        for (char *at = encoded; *at != '\0'; at++) {
             *at = *at == ' ' ? '+' : *at;
         }
-        const int failed = json_array_append_new(names, json_string(encoded));
-        if (failed != 0) {
-            return dr_fail_text(err);
-        }
+        DR_TRY(dr_json_add(names, json_string(encoded), err));
     }
     return DR_OK;
 }
@@ -368,12 +360,11 @@ enum dr_code dr_redis_stats_resolve(struct dr_request *r, const struct dr_survey
     static const char *const named[] = {"applications", "metrics", "users"};
     const char *text = s->extra == NULL ? "{}" : s->extra;
     DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
+    DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
     json_t *servers = json_object_get(extra, "planned_on"); /* see adapters/redis/proof.c */
     if (servers != NULL) {
         DR_TRY(dr_json_set(r->json, "planned_on", json_incref(servers), err));
     }
-    DR_TRY(rc);
     for (size_t i = 0; i < sizeof named / sizeof named[0]; i++) {
         DR_TRY(add_encoded_names(json_object_get(r->json, named[i]), err));
     }

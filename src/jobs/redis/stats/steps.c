@@ -134,7 +134,6 @@ static void make_unmarking(const void *arg, uint64_t k, struct dr_plan_step *ste
 void dr_stats_add_steps(struct dr_plan *p, struct dr_stats *s)
 {
     struct dr_step_source ranges = {.count = s->count,
-                                    .step = dr_walk_step(p, DR_STEP_ERASE, DR_STAGE_ERASE),
                                     .part = &s->part,
                                     .arg = s,
                                     .make = make_range_step,
@@ -147,9 +146,6 @@ void dr_stats_add_steps(struct dr_plan *p, struct dr_stats *s)
                                              .part = &s->part,
                                              .arg = s,
                                              .make = make_unmarking};
-    int64_t first_erase = dr_plan_add_steps(p, &ranges);
-    ranges.step = dr_walk_step(p, DR_STEP_VERIFY, DR_STAGE_VERIFY);
-    ranges.step.wait_for = first_erase;
-    (void)dr_plan_add_steps(p, &ranges);
+    dr_walk_add_pairs(p, ranges);
     (void)dr_plan_add_steps(p, &unmarking);
 }

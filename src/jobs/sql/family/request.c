@@ -66,19 +66,16 @@ static enum dr_code check_relation(json_t *relation, const char *path, struct dr
     check_names(&jr, "references", false, DR_KEY_PARTS_MAX);
     (void)dr_jr_string(&jr, "on_delete", false, &rule);
     (void)dr_jr_object(&jr, "when", false, &value);
-    enum dr_code rc = dr_jr_finish(&jr);
-    if (rc == DR_OK && strcmp(rule, "delete") != 0 && strcmp(rule, "set null") != 0 &&
-        strcmp(rule, "keep") != 0) {
+    DR_TRY(dr_jr_finish(&jr));
+    if (strcmp(rule, "delete") != 0 && strcmp(rule, "set null") != 0 && strcmp(rule, "keep") != 0) {
         return dr_fail(err, DR_INPUT, "%s.on_delete: expected delete, set null or keep", path);
     }
     json_t *when = json_object_get(relation, "when");
     json_object_foreach(when, name, value)
     {
-        if (rc == DR_OK) {
-            rc = normalise_value(when, name, path, err);
-        }
+        DR_TRY(normalise_value(when, name, path, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -151,17 +148,14 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
         check_names(jr, "keep", false, FAMILY_TABLES_MAX);
     }
     bool is_tenant = dr_jr_object(jr, "tenant", false, &value);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     DR_TRY(is_tenant ? parse_tenant(jr, r, err) : parse_table(jr, r, err));
     const json_t *relations = json_object_get(r->json, "relations");
     for (size_t i = 0; i < json_array_size(relations); i++) {
         (void)snprintf(path, sizeof path, "%.460s.relations[%zu]", jr->path, i);
         DR_TRY(check_relation(json_array_get(relations, i), path, err));
     }
-    DR_TRY(dr_json_set(r->json, "database", json_string(r->database), err));
-    return DR_OK;
+    return dr_json_set(r->json, "database", json_string(r->database), err);
 }
 
 /* The configuration may protect any table that the job turns out to change. */
@@ -197,12 +191,11 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
                                    struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
-    enum dr_code rc = dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err);
+    DR_TRY(dr_json_parse("survey", s->extra, strlen(s->extra), &extra, err));
     json_t *moment = json_object_get(extra, "moment");
     if (moment != NULL) {
         DR_TRY(dr_json_set(r->json, "moment", json_incref(moment), err));
     }
-    DR_TRY(rc);
     guard_names(r, json_object_get(extra, "names"));
     DR_TRY(guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err));
     return dr_sql_purge_resolve_fixed(r, s, err);

@@ -37,15 +37,11 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 {
     struct sql_mask *m = r->details;
     struct dr_sqldb *db = NULL;
-    enum dr_code rc = dr_sql_purge_find_table(r, store, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_open_any(r->store_url, &db, err);
-    }
+    DR_TRY(dr_sql_purge_find_table(r, store, err));
+    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;
-    if (rc == DR_OK) {
-        rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
-    }
+    const enum dr_code rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
     dr_sqldb_close(db);
     DR_TRY(rc);
     DR_TRY(dr_json_set(r->json, "unmasked", json_string(m->survey.unmasked), err));

@@ -54,7 +54,7 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
 {
     const struct dr_sql_purge *p = v->request->details;
-    json_t *map = NULL;
+    DR_AUTO(json) json_t *map = NULL;
     if (!dr_sql_purge_is_sharded(v->request)) {
         return visit_one(v, v->request->store_url, NULL, true, err);
     }
@@ -72,7 +72,6 @@ static enum dr_code visit_all(const struct visit *v, struct dr_err *err)
                          : visit_one(v, url, dr_json_get_text(shard, "table"),
                                      i + 1 == json_array_size(shards), err);
     }
-    json_decref(map);
     return rc;
 }
 

@@ -70,8 +70,7 @@ static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
 {
     DR_AUTO(free) char *text = NULL;
     DR_TRY(dr_draft_load_list(path, &text, err));
-    DR_TRY(dr_json_set(job, "keys", dr_csv_text_json(text), err));
-    return DR_OK;
+    return dr_json_set(job, "keys", dr_csv_text_json(text), err);
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)

@@ -105,12 +105,8 @@ static enum dr_code read_key(struct dr_jr *jr, struct dr_request *r, struct dr_e
         if (name == NULL) {
             return dr_fail(err, DR_INPUT, "%s: expected a string, the name of a column", where);
         }
-        enum dr_code rc = dr_request_check_name(where, name, err);
-        p->key[i] = rc == DR_OK ? dr_arena_strdup(r->arena, name) : NULL;
-        if (p->key[i] == NULL) {
-            return rc == DR_OK ? dr_fail_text(err) : rc;
-        }
-        p->key_count++;
+        DR_TRY(dr_request_check_name(where, name, err));
+        p->key[p->key_count++] = dr_arena_strdup(r->arena, name);
     }
     return p->key_count > 0
                ? DR_OK
@@ -172,9 +168,7 @@ static enum dr_code read_mode(struct dr_jr *jr, struct dr_sql_purge *p, struct d
     const json_t *until = NULL;
     (void)dr_jr_string(jr, "mode", false, &mode);
     bool has_hold = dr_jr_any(jr, "hold_days", false, &hold);
-    if (jr->rc != DR_OK) {
-        return jr->rc;
-    }
+    DR_TRY(jr->rc);
     if (has_hold && !parse_hold(hold, &hold_ms)) {
         return dr_fail(err, DR_INPUT,
                        "%s.hold_days: expected a number of days or a time span such as 7d, 2w or "
@@ -239,28 +233,23 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
         return jr->rc;
     }
     dr_str_add(&url, r->store_url);
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(array); i++) {
+    for (size_t i = 0; i < json_array_size(array); i++) {
         const char *replica = json_string_value(json_array_get(array, i));
-        rc = check_replica(jr, r, i, replica, err);
-        if (rc == DR_OK) {
-            dr_str_addc(&url, strchr(dr_str_text(&url), '?') == NULL ? '?' : '&');
-            dr_str_add(&url, "drover.replica=");
-            dr_str_add_percent(&url, replica);
-        }
+        DR_TRY(check_replica(jr, r, i, replica, err));
+        dr_str_addc(&url, strchr(dr_str_text(&url), '?') == NULL ? '?' : '&');
+        dr_str_add(&url, "drover.replica=");
+        dr_str_add_percent(&url, replica);
     }
-    const char *joined = rc == DR_OK ? dr_arena_strdup(r->arena, dr_str_text(&url)) : NULL;
-    r->store_url = rc == DR_OK ? joined : r->store_url;
-    return rc;
+    r->store_url = dr_arena_strdup(r->arena, dr_str_text(&url));
+    return DR_OK;
 }
 
 /* Builds the job as it is stored. The hold becomes a date, because planning reads no clock. */
 static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    json_t *shallow = json_copy((json_t *)jr->object);
+    DR_AUTO(json) json_t *shallow = json_copy((json_t *)jr->object);
     (void)json_object_del(shallow, "keys"); /* they go into slices */
     r->json = json_deep_copy(shallow);
-    json_decref(shallow);
     if (r->json == NULL) {
         return dr_fail_text(err);
     }
@@ -292,17 +281,16 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_bool(jr, "allow_no_key", false, &p->allow_no_key);
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
-    if (jr->rc == DR_OK) {
-        jr->rc = dr_sql_purge_read_sharded(jr, r, err);
-    }
-    if (jr->rc == DR_OK && !is_server(r->store_url) && !has_engine(r->store_url, "sqlite") &&
+    DR_TRY(jr->rc);
+    DR_TRY(dr_sql_purge_read_sharded(jr, r, err));
+    if (!is_server(r->store_url) && !has_engine(r->store_url, "sqlite") &&
         !dr_sql_purge_is_sharded(r)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
                        "URL",
                        jr->path);
     }
-    DR_TRY(jr->rc == DR_OK ? read_mode(jr, p, err) : jr->rc);
+    DR_TRY(read_mode(jr, p, err));
     DR_TRY(check_table(jr, p, err));
     p->has_database = json_object_get(jr->object, "database") != NULL;
     DR_TRY(dr_sql_purge_read_database(jr, r, err));
@@ -342,27 +330,23 @@ enum dr_code dr_sql_purge_resolve(struct dr_request *r, const struct dr_survey *
                                   struct dr_err *err)
 {
     static const char *const taken[] = {"key", "last_key", "moment"};
-    json_t *extra = NULL;
+    DR_AUTO(json) json_t *extra = NULL;
     if (dr_sql_purge_of(r)->move.takes_doubles) {
         r->why_alone = "without a unique key the history table could get a batch twice";
     }
     const char *text = s->extra == NULL ? "{}" : s->extra;
-    enum dr_code rc = dr_json_parse("survey", text, strlen(text), &extra, err);
-    for (size_t i = 0; rc == DR_OK && i < sizeof taken / sizeof taken[0]; i++) {
+    DR_TRY(dr_json_parse("survey", text, strlen(text), &extra, err));
+    for (size_t i = 0; i < sizeof taken / sizeof taken[0]; i++) {
         json_t *value = json_object_get(extra, taken[i]);
-        if ((json_array_size(value) > 0 || json_is_object(value)) &&
-            json_object_set(r->json, taken[i], value) != 0) {
-            rc = dr_fail_text(err);
+        if (json_array_size(value) > 0 || json_is_object(value)) {
+            DR_TRY(dr_json_set(r->json, taken[i], json_incref(value), err));
         }
     }
-    json_decref(extra);
-    DR_TRY(rc);
     DR_TRY(dr_sql_purge_resolve_fixed(r, s, err));
     const struct dr_dest_table *to = &dr_sql_purge_of(r)->move.dest;
-    if (to->schema != NULL &&
-        (json_object_set_new(r->json, "dest_database", json_string(to->schema)) != 0 ||
-         json_object_set_new(r->json, "dest_table", json_string(to->table)) != 0)) {
-        return dr_fail_text(err);
+    if (to->schema != NULL) {
+        DR_TRY(dr_json_set(r->json, "dest_database", json_string(to->schema), err));
+        DR_TRY(dr_json_set(r->json, "dest_table", json_string(to->table), err));
     }
     const char *identity = dr_sql_purge_of(r)->move.identity;
     json_t *moment = json_object_get(r->json, "moment");

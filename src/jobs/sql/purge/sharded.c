@@ -16,7 +16,7 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
 {
     static const char *const refused[] = {"database", "dest",     "drop_partitions", "keys",
                                           "mode",     "replicas", "analyze",         "last_key"};
-    json_t *map = NULL;
+    DR_AUTO(json) json_t *map = NULL;
     const bool is_stored = json_object_get(jr->object, "moment") != NULL;
     if (!dr_sql_purge_is_sharded(r) || is_stored ||
         dr_sharded_map(dr_sql_purge_of(r)->table, &map, NULL) != DR_OK) {
@@ -24,10 +24,6 @@ enum dr_code dr_sql_purge_read_sharded(const struct dr_jr *jr, struct dr_request
     }
     const char *front = dr_json_get_text(map, "front");
     r->store_url = front == NULL ? r->store_url : dr_arena_strdup(r->arena, front);
-    json_decref(map);
-    if (r->store_url == NULL) {
-        return dr_fail_text(err);
-    }
     for (size_t i = 0; dr_sql_purge_is_sharded(r) && i < sizeof refused / sizeof refused[0]; i++) {
         const json_t *value = json_object_get(jr->object, refused[i]);
         const char *text = json_string_value(value);
