@@ -11,6 +11,7 @@
 #include "base/json_write.h"
 #include "base/str.h"
 #include "base/text.h"
+#include "base/words.h"
 
 const char *const dr_option_url_names[] = {"store", "uri", NULL};
 
@@ -98,13 +99,7 @@ json_t *dr_draft_list(json_t *given, const struct dr_option *o)
 /* A path or a label that stays out of the job need not be UTF-8. */
 static bool takes_any_bytes(const struct dr_option *o)
 {
-    static const char *const placeholders[] = {"FILE", "DIR", "FOLDER", "URL", "TEXT"};
-    for (size_t i = 0; o->key == NULL && i < sizeof placeholders / sizeof placeholders[0]; i++) {
-        if (strcmp(o->value, placeholders[i]) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return o->key == NULL && dr_is_listed(o->value, "FILE DIR FOLDER URL TEXT");
 }
 
 enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char *text,

@@ -2,19 +2,13 @@
 /* Sorts options by how often people need them. Pure. */
 #include "engine/option.h"
 
-#include <string.h>
-
 #include "base/words.h"
 
 /* A name has one meaning in all commands. */
-static const char *const common_names[] = {
-    "add",          "collection", "database",   "dry-run",       "field",
-    "filter",       "from",       "hold",       "into",          "keys-from",
-    "listen",       "map",        "mask",       "match",         "max-items",
-    "node",         "object",     "older-than", "oneshot",       "prefix",
-    "reason",       "remove",     "rf",         "secret-file",   "service",
-    "shard-number", "shards",     "table",      "tenant-column", "tenant-field",
-    "to",           "tokens",     "url",        "where",         "with-children"};
+static const char common_names[] =
+    "add collection database dry-run field filter from hold into keys-from listen map mask match "
+    "max-items node object older-than oneshot prefix reason remove rf secret-file service "
+    "shard-number shards table tenant-column tenant-field to tokens url where with-children";
 
 enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
 {
@@ -25,10 +19,6 @@ enum dr_option_rank dr_option_rank_of(const struct dr_option *option)
     if (option->key != NULL && dr_starts_with(option->key, "tuning.")) {
         return DR_OPTION_TUNING;
     }
-    for (size_t i = 0; i < sizeof common_names / sizeof common_names[0]; i++) {
-        if (strcmp(common_names[i], option->name) == 0) {
-            return DR_OPTION_COMMON;
-        }
-    }
-    return option->is_required ? DR_OPTION_COMMON : DR_OPTION_RARE;
+    return option->is_required || dr_is_listed(option->name, common_names) ? DR_OPTION_COMMON
+                                                                           : DR_OPTION_RARE;
 }

@@ -48,8 +48,11 @@ enum dr_code dr_session_open(const struct dr_context *context, const struct dr_r
 
 void dr_session_close(struct dr_session *s)
 {
-    if (s->runner != NULL && s->impl != NULL) {
+    if (s->impl != NULL && s->runner->close != NULL) {
         s->runner->close(s->impl);
+    } else if (s->impl != NULL) {
+        dr_session_end_step(s);
+        dr_free(s->impl);
     }
     dr_store_close(s->store);
     *s = (struct dr_session){0};

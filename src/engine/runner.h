@@ -36,7 +36,7 @@ struct dr_runner {
     /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
                          struct dr_err *err);
-    void (*close)(void *impl);
+    void (*close)(void *impl); /* NULL: `end`, then dr_free */
     /* As dr_store_survey_spec and dr_store_health. Called only where the operation has no store.
      * Without `health`, every node is healthy. */
     enum dr_code (*survey)(void *impl, const char *spec, struct dr_survey **out,

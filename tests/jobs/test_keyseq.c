@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "base/str.h"
 #include "jobs/redis/stats/keyseq.h"
+#include "jobs/redis/stats/keyseq_private.h"
 #include "support/asserts.h"
 #include "support/names.h"
 
@@ -362,9 +363,9 @@ static void periods_are_written_as_the_statistics_do(void **state)
                 {1576490460, "201912161001"}, {1576458000, "2019121601"},
                 {-259200, "19691229"},        {1582934400, "20200229"}};
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        assert_string_equal(dr_period_text(DR_P_HOUR, rows[i].at, buf, sizeof buf), rows[i].text);
+        buf[dr_keyseq_period_write(rows[i].at, buf)] = '\0';
+        assert_string_equal(buf, rows[i].text);
     }
-    assert_string_equal(dr_period_text(DR_P_ETERNITY, 5, buf, sizeof buf), "");
 }
 
 static const struct {

@@ -79,12 +79,6 @@ static void add_number(struct dr_str *out, const json_t *object, const char *key
 
 /* ---- rows ---- */
 
-static bool is_in_state(const json_t *policy, const char *state)
-{
-    const char *own = dr_json_get_text(policy, "state");
-    return own != NULL && strcmp(own, state) == 0;
-}
-
 /* What is wrong with a policy today, or NULL. */
 static const char *find_concern(const json_t *policy)
 {
@@ -93,7 +87,7 @@ static const char *find_concern(const json_t *policy)
                                             {"paused", "paused"},
                                             {"disabled", "switched off"}};
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
-        if (is_in_state(policy, states[i][0])) {
+        if (dr_json_has_text(policy, "state", states[i][0])) {
             return states[i][1];
         }
     }
@@ -107,7 +101,8 @@ static const char *find_concern(const json_t *policy)
     if (dr_json_get_flag(policy, "silent")) {
         return "no success for too long";
     }
-    return dr_json_get_integer(policy, "succeeded") == 0 && !is_in_state(policy, "removed")
+    return dr_json_get_integer(policy, "succeeded") == 0 &&
+                   !dr_json_has_text(policy, "state", "removed")
                ? "no complete run in the period"
                : NULL;
 }
@@ -159,9 +154,9 @@ static void add_policy(struct dr_str *out, const json_t *policy)
     add_number(out, policy, "held");
     dr_str_add(out, "<td>");
     dr_html_add(out, concern != NULL ? "span class=bad" : "span",
-                concern != NULL                  ? concern
-                : is_in_state(policy, "removed") ? "removed"
-                                                 : "in force");
+                concern != NULL                                ? concern
+                : dr_json_has_text(policy, "state", "removed") ? "removed"
+                                                               : "in force");
     if (time_text(policy, "last_success_at", word)[0] != '\0') {
         dr_str_addf(out, "<small>last complete run <time>%s</time></small>", word);
     }

@@ -191,24 +191,16 @@ static void add_speed(const struct dr_plan *p, struct dr_str *out)
     dr_str_addc(out, '\n');
 }
 
-static void add_atomic_undo(const struct dr_plan *p, struct dr_str *out)
-{
-    dr_str_add(out, "a failed step rolls the whole operation back\n");
-    if (p->no_return > 0) {
-        dr_str_addf(out, "undo: by commands; the point of no return is step %" PRId64 "\n",
-                    p->no_return);
-    } else {
-        dr_str_add(out, "undo: by commands, at any time\n");
-    }
-}
-
 static void add_undo(const struct dr_plan *p, struct dr_str *out)
 {
     if (p->is_atomic) {
-        add_atomic_undo(p, out);
+        dr_str_add(out, "a failed step rolls the whole operation back\n");
+    }
+    if (p->is_atomic && p->no_return == 0) {
+        dr_str_add(out, "undo: by commands, at any time\n");
         return;
     }
-    if (p->request->has_hold) {
+    if (p->is_atomic || p->request->has_hold) {
         dr_str_addf(out, "undo: by commands; the point of no return is step %" PRId64 "\n",
                     p->no_return);
         return;

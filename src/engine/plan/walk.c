@@ -58,9 +58,6 @@ uint32_t dr_walk_nodes(struct dr_plan *p, const struct dr_collection *c,
         uint32_t at = find_node(node, count, chunk->node);
         if (at >= count || strcmp(node[at].node, chunk->node) != 0) {
             node = dr_plan_grow(p, node, count, sizeof *node);
-            if (node == NULL) {
-                return 0;
-            }
             memmove(&node[at + 1], &node[at], (count - at) * sizeof *node);
             node[at] = (struct dr_chunk){.node = chunk->node, .is_rows_known = true};
             count++;

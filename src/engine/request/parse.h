@@ -25,7 +25,10 @@ DR_MUST enum dr_code dr_request_read_collections(
     struct dr_jr *jr, struct dr_arena *a,
     enum dr_code (*check)(const char *where, const char *name, struct dr_err *err),
     const char ***name_out, uint32_t *count_out, struct dr_err *err);
-/* The same check for a name that is not directly under a key; `where` is its path. */
+/* Sets r->json to the job without its list "keys", which goes into steps or slices instead: every
+ * worker reads the stored job. */
+void dr_request_copy_without_keys(const struct dr_jr *jr, struct dr_request *r);
+/* Checks a name that is not directly under a key; `where` is its path. */
 DR_MUST enum dr_code dr_request_check_name(const char *where, const char *name, struct dr_err *err);
 /* Makes `*name`, which must live as long as the request, its only collection and its target. */
 void dr_request_set_collection(struct dr_request *r, const char **name);

@@ -245,9 +245,6 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
-    if (r->json == NULL) {
-        return dr_fail_text(err);
-    }
     dr_request_check_spelling(r, err);
     return DR_OK;
 }
@@ -367,4 +364,11 @@ void dr_request_read_sql_consent(struct dr_jr *jr, struct dr_request *r)
     (void)dr_jr_bool(jr, "allow_row_security", false, &r->allow_row_security);
     (void)dr_jr_bool(jr, "allow_misfits", false, &r->allow_misfits);
     (void)dr_jr_bool(jr, "analyze", false, &r->analyze);
+}
+
+void dr_request_copy_without_keys(const struct dr_jr *jr, struct dr_request *r)
+{
+    DR_AUTO(json) json_t *shallow = json_copy((json_t *)jr->object);
+    (void)json_object_del(shallow, "keys");
+    r->json = json_deep_copy(shallow);
 }

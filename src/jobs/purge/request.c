@@ -67,12 +67,11 @@ enum dr_code dr_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_er
     if (jr->rc != DR_OK) {
         return DR_OK; /* an unknown key may explain the mistake */
     }
-    enum dr_code rc = has_filter ? parse_filter(jr, r, filter, err) : DR_OK;
+    DR_TRY(has_filter ? parse_filter(jr, r, filter, err) : DR_OK);
     if (r->age != NULL) {
         p->with_age = r->filter != NULL ? *r->filter : p->with_age;
         r->filter = &p->with_age;
     }
-    DR_TRY(rc);
     dr_request_set_collection(r, &p->collection);
     return DR_OK;
 }

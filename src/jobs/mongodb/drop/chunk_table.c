@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "engine/plan/columns.h"
 #include "jobs/mongodb/drop/chunk_table.h"
 
@@ -177,13 +178,9 @@ static json_t *number(uint64_t n)
 
 static json_t *sum_json(const struct sum *s)
 {
-    json_t *o = json_pack("{s:s?, s:o, s:o, s:o, s:b}", "shard", s->shard, "chunks",
-                          number(s->chunks), "bytes", number(s->bytes), "documents",
-                          number(s->rows), "documents_known", (int)s->are_rows_known);
-    if (o != NULL && s->shard == NULL) {
-        (void)json_object_del(o, "shard");
-    }
-    return o;
+    return json_pack("{s:s*, s:o, s:o, s:o, s:b}", "shard", s->shard, "chunks", number(s->chunks),
+                     "bytes", number(s->bytes), "documents", number(s->rows), "documents_known",
+                     (int)s->are_rows_known);
 }
 
 static json_t *chunk_json(const struct dr_collection *c, uint64_t k)
@@ -198,34 +195,32 @@ static json_t *chunk_json(const struct dr_collection *c, uint64_t k)
                      "documents", chunk->is_rows_known ? number(chunk->rows) : json_null());
 }
 
-static bool append_chunks(const struct dr_plan *p, json_t *list)
+static json_t *list_chunks(const struct dr_plan *p)
 {
+    json_t *list = json_array();
     for (uint32_t i = 0; i < p->part_count; i++) {
         const struct dr_collection *c = p->part[i]->surveyed;
         for (uint64_t k = 0; k < c->chunk_count; k++) {
-            if (json_array_append_new(list, chunk_json(c, k)) != 0) {
-                return false;
-            }
+            dr_json_push(&list, chunk_json(c, k));
         }
     }
-    return true;
+    return list;
 }
 
 bool dr_chunk_table_add(const struct dr_plan *p, bool with_chunks, json_t *summary)
 {
     struct sums s = {0};
     sum_up(p, &s);
-    json_t *table = json_pack("{s:[], s:o}", "shards", "all", sum_json(&s.all));
-    bool is_good = json_object_set_new(summary, "chunks", table) == 0;
-    for (uint32_t i = 0; is_good && i < s.count; i++) {
-        json_t *shards = json_object_get(table, "shards");
-        is_good =
-            s.shard[i].chunks == 0 || json_array_append_new(shards, sum_json(&s.shard[i])) == 0;
+    json_t *shards = json_array();
+    for (uint32_t i = 0; i < s.count; i++) {
+        if (s.shard[i].chunks > 0) {
+            dr_json_push(&shards, sum_json(&s.shard[i]));
+        }
     }
-    if (is_good && with_chunks) {
-        json_t *list = json_array();
-        is_good = json_object_set_new(table, "list", list) == 0 && append_chunks(p, list);
+    json_t *table = json_pack("{s:o, s:o}", "shards", shards, "all", sum_json(&s.all));
+    if (with_chunks) {
+        dr_json_put(&table, "list", list_chunks(p));
     }
     dr_free(s.shard);
-    return is_good;
+    return json_object_set_new(summary, "chunks", table) == 0;
 }

@@ -81,11 +81,10 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
             (void)json_object_del(completed, c->chunk[i].node);
         }
     }
-    uint64_t *open =
-        json_object_size(completed) == 0 ? NULL : dr_plan_alloc(p, c->chunk_count * sizeof *open);
-    if (open == NULL) {
+    if (json_object_size(completed) == 0) {
         return;
     }
+    uint64_t *open = dr_plan_alloc(p, c->chunk_count * sizeof *open);
     w->chosen = open;
     w->count = 0;
     for (uint64_t i = 0; i < c->chunk_count; i++) {
@@ -108,8 +107,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
 
 static bool is_series(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const char *kind = json_string_value(fact(p, c, "kind"));
-    return kind != NULL && strcmp(kind, "timeseries") == 0;
+    return dr_is_same_text(json_string_value(fact(p, c, "kind")), "timeseries");
 }
 
 static enum dr_code plan_whole(struct dr_plan *p, struct dr_walk *w, struct dr_err *err)
@@ -301,17 +299,16 @@ static enum dr_code plan_filtered(struct dr_plan *p, struct dr_walk *w, struct d
     w->range.is_spec_of_request = true;
     bool is_served = dr_json_get_flag(evidence, "has_index") || dr_starts_with(use, "shard-") ||
                      strcmp(use, "indexed") == 0;
-    enum dr_code rc = DR_OK;
     if (is_series(p, c)) {
         walk_once(p, w, NULL, dr_json_get_text(evidence, "why"));
     } else {
-        rc = wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
-                                                : plan_surveyed(p, w, use, evidence, err);
+        DR_TRY(wants(p)->temp_index && !is_served ? plan_temp_index(p, w, err)
+                                                  : plan_surveyed(p, w, use, evidence, err));
     }
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");
     }
-    return rc;
+    return DR_OK;
 }
 
 /* --- the balancer ---------------------------------------------------------------------------- */
@@ -365,8 +362,7 @@ static void warn_of_moves(struct dr_plan *p, struct dr_plan_part *part)
 /* Why the collection cannot be erased, or NULL. */
 static const char *find_obstacle(const struct dr_plan *p, const struct dr_collection *c)
 {
-    const char *kind = json_string_value(fact(p, c, "kind"));
-    if (c->is_view && (kind == NULL || strcmp(kind, "timeseries") != 0)) {
+    if (c->is_view && !is_series(p, c)) {
         return "a view holds no documents: left alone";
     }
     if (c->is_system) {

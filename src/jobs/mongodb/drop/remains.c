@@ -17,15 +17,10 @@ static bool is_emptied(const struct dr_plan *p, const struct dr_walk *w, const j
 
 /* Each of the following handles one topic and returns whether the note names this collection. */
 
-static bool is_series(const json_t *facts)
-{
-    const char *kind = dr_json_get_text(facts, "kind");
-    return kind != NULL && strcmp(kind, "timeseries") == 0;
-}
-
 static bool plan_series(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
 {
-    return is_series(facts) && !dr_mongodb_drop_of(p->request)->takes_time_series;
+    return dr_json_has_text(facts, "kind", "timeseries") &&
+           !dr_mongodb_drop_of(p->request)->takes_time_series;
 }
 
 static bool plan_undropped(struct dr_plan *p, struct dr_walk *w, const json_t *facts)

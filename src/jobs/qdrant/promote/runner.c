@@ -239,16 +239,12 @@ static json_t *facts_of_job(const json_t *job)
 static enum dr_code make_survey(const json_t *facts, struct dr_survey **out, struct dr_err *err)
 {
     DR_AUTO(free) char *text = dr_json_text(facts);
-    struct dr_survey *s = dr_calloc(1, sizeof *s);
-    if (text != NULL) {
-        s->arena = dr_arena_create(ARENA_BLOCK_BYTES);
-        s->extra = dr_arena_strdup(s->arena, text);
-    }
-    if (s->extra == NULL) {
-        dr_survey_destroy(s);
+    if (text == NULL) {
         return dr_fail_text(err);
     }
-    *out = s;
+    *out = dr_calloc(1, sizeof **out);
+    (*out)->arena = dr_arena_create(ARENA_BLOCK_BYTES);
+    (*out)->extra = dr_arena_strdup((*out)->arena, text);
     return DR_OK;
 }
 

@@ -6,11 +6,6 @@
 
 enum { NAMED_MAX = 30 };
 
-static uint64_t count_of(const struct dr_plan *p, const char *key)
-{
-    return dr_json_get_count(p->extra, key);
-}
-
 static const char *list_text(struct dr_plan *p, const json_t *list)
 {
     struct dr_str text = {0};
@@ -26,14 +21,14 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
     const json_t *unseen = json_object_get(p->extra, "unseen");
     const char *sample = dr_plan_text(
         p, "%s %s points", dr_json_get_flag(p->extra, "is_sample_whole") ? "all" : "the first",
-        dr_plan_count_text(p, count_of(p, "sampled")));
+        dr_plan_count_text(p, dr_json_get_count(p->extra, "sampled")));
     dr_plan_add_scope(p, "shard keys", "one for %s of %s%s%s; all other points go to %s",
                       t->dedicated == NULL ? "each value" : "each of these values", t->field,
                       t->dedicated == NULL ? "" : ": ", list_text(p, t->dedicated), t->default_key);
-    dr_plan_add_scope(p, count_of(p, "tenants") == 0 ? "warning" : "tenants",
+    dr_plan_add_scope(p, dr_json_get_count(p->extra, "tenants") == 0 ? "warning" : "tenants",
                       "%s in %s; points without a tenant: %s",
-                      dr_plan_count_text(p, count_of(p, "tenants")), sample,
-                      dr_plan_count_text(p, count_of(p, "untagged")));
+                      dr_plan_count_text(p, dr_json_get_count(p->extra, "tenants")), sample,
+                      dr_plan_count_text(p, dr_json_get_count(p->extra, "untagged")));
     if (json_array_size(unseen) > 0) {
         dr_plan_add_scope(p, "warning", "not found in %s: %s", sample, list_text(p, unseen));
     }
@@ -139,7 +134,7 @@ static void add_steps(struct dr_plan *p, const struct reshard_task *t)
                               : undo[0] == '\0' ? DR_PLAN_UNDO_NOTHING
                                                 : command_text(p, undo),
             .stage = (uint32_t)p->step_count,
-            .estimated = is_copy ? count_of(p, "points") : 0,
+            .estimated = is_copy ? dr_json_get_count(p->extra, "points") : 0,
             .is_estimate_known = true,
             .title = steps[i].title};
         if (steps[i].is_planned) {
@@ -153,7 +148,8 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
 {
     struct reshard_task t;
     DR_TRY(reshard_task_read(json_object_get(p->extra, "task"), &t, err));
-    if (t.default_key == NULL && (uint64_t)t.shards == count_of(p, "shard_number") &&
+    if (t.default_key == NULL &&
+        (uint64_t)t.shards == dr_json_get_count(p->extra, "shard_number") &&
         !dr_json_get_flag(p->extra, "is_custom")) {
         dr_plan_add_scope(p, "warning", "%s has that number of shards already",
                           t.name[RESHARD_OLD]);

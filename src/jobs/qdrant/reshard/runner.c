@@ -104,12 +104,6 @@ static enum dr_code step_compare(struct reshard_run *run, struct dr_err *err)
     return pass_once(run, RESHARD_MIRROR, err);
 }
 
-static bool is_optimizing(const struct dr_qdrant_collection *c)
-{
-    const char *status = dr_json_get_text(c->info, "status");
-    return status != NULL && strcmp(status, "yellow") == 0;
-}
-
 /* Searches would be slow in a collection whose vectors are not indexed yet. */
 static enum dr_code step_index(struct reshard_run *run, struct dr_err *err)
 {
@@ -117,7 +111,7 @@ static enum dr_code step_index(struct reshard_run *run, struct dr_err *err)
     if (is_before_switch(run)) {
         DR_TRY(reshard_match(run, false, err));
     }
-    while (is_optimizing(&run->collection[RESHARD_NEW])) {
+    while (dr_json_has_text(run->collection[RESHARD_NEW].info, "status", "yellow")) {
         DR_TRY(run->env->wait(run->env->arg, "Qdrant is indexing the new collection")
                    ? reshard_describe(run, err)
                    : dr_fail(err, DR_STOPPED, "the operation is not meant to be running"));
@@ -418,17 +412,10 @@ static enum dr_code open_runner(const struct dr_context *context, struct dr_stor
     return DR_OK;
 }
 
-static void close_runner(void *impl)
-{
-    end_step(impl);
-    dr_free(impl);
-}
-
 const struct dr_runner reshard_runner = {
     .needs_folder = true,
     .name = RESHARD_RUNNER,
     .open = open_runner,
-    .close = close_runner,
     .check = check_command,
     .command = run_command,
     .batch = run_batch,

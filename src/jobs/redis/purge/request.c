@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "engine/request/age.h"
+#include "engine/request/parse.h"
 #include "jobs/redis/purge/names.h"
 #include "jobs/redis/purge/servers.h"
 
@@ -153,15 +154,6 @@ static enum dr_code read_listed(struct dr_request *r, const json_t *keys,
     return DR_OK;
 }
 
-/* The list stays out of the stored job, which every worker reads, and goes into the steps. */
-static enum dr_code copy_job(const json_t *job, struct dr_request *r, struct dr_err *err)
-{
-    DR_AUTO(json) json_t *shallow = json_copy((json_t *)job);
-    (void)json_object_del(shallow, "keys");
-    r->json = json_deep_copy(shallow);
-    return r->json == NULL ? dr_fail_text(err) : DR_OK;
-}
-
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_redis_purge *d = r->details;
@@ -192,7 +184,7 @@ enum dr_code dr_redis_purge_parse(struct dr_jr *jr, struct dr_request *r, struct
     (void)dr_jr_object(jr, "planned_expiry", false, &planned);
     (void)dr_jr_object(jr, "planned_age", false, &planned);
     (void)dr_jr_bool(jr, "all_keys", false, &d->all_keys);
-    DR_TRY(copy_job(jr->object, r, err));
+    dr_request_copy_without_keys(jr, r);
     DR_TRY(dr_redis_read_database(jr, r, err));
     DR_TRY(check_list(jr, "match", DR_REDIS_PATTERNS_MAX));
     DR_TRY(check_list(jr, "except", DR_REDIS_PATTERNS_MAX));

@@ -124,7 +124,7 @@ static enum dr_code read_selection(const json_t *job, struct selection *s,
         .generate = generate_keys,
         .destroy = destroy_selection,
     };
-    return out->pattern == NULL ? dr_fail_nomem(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_redis_purge_select(const json_t *job, struct dr_key_selection *out,

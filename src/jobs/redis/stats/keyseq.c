@@ -314,21 +314,18 @@ static void destroy_selection(void *seq)
 static enum dr_code select_keys(const json_t *job, struct dr_key_selection *out, struct dr_err *err)
 {
     struct dr_keyseq *seq = NULL;
-    enum dr_code rc = dr_keyseq_create(job, "job", &seq, err);
-    if (seq != NULL) {
-        *out = (struct dr_key_selection){
-            .state = seq,
-            .pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) == 1 ? 0 : UINT32_MAX),
-            .first_pattern =
-                dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) > 0 ? 0 : UINT32_MAX),
-            .takes_any_type = dr_keyseq_version(seq) == 1,
-            .has = has_key,
-            .is_unclear = is_unclear,
-            .generate = generate_keys,
-            .destroy = destroy_selection,
-        };
-    }
-    return rc;
+    DR_TRY(dr_keyseq_create(job, "job", &seq, err));
+    *out = (struct dr_key_selection){
+        .state = seq,
+        .pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) == 1 ? 0 : UINT32_MAX),
+        .first_pattern = dr_keyseq_pattern(seq, dr_keyseq_service_count(seq) > 0 ? 0 : UINT32_MAX),
+        .takes_any_type = dr_keyseq_version(seq) == 1,
+        .has = has_key,
+        .is_unclear = is_unclear,
+        .generate = generate_keys,
+        .destroy = destroy_selection,
+    };
+    return DR_OK;
 }
 
 /* Every program that has the kind links this file, and so has the selector. */

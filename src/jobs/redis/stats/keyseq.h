@@ -77,7 +77,6 @@ struct dr_keyseq_at {
     const struct dr_keyseq *seq;
     uint64_t offset;  /* of the key that next() gives */
     uint32_t section; /* the rest is next()'s own */
-    uint64_t in_section;
     uint64_t index[8];
     uint32_t period;
     uint64_t in_period;
@@ -106,5 +105,3 @@ const char *dr_keyseq_service(const struct dr_keyseq *s, uint32_t i);
  * service's name escaped); i == UINT32_MAX: of the whole layout (its prefix). */
 const char *dr_keyseq_pattern(const struct dr_keyseq *s, uint32_t i);
 const char *dr_keyseq_marked_set(const struct dr_keyseq *s);
-/* "201912161": the text of a period's start; for tests and display. buf at least 16 bytes. */
-char *dr_period_text(enum dr_period p, int64_t start, char *buf, size_t buf_bytes);

@@ -139,16 +139,6 @@ size_t dr_keyseq_period_write(int64_t start, char *out)
     return length;
 }
 
-char *dr_period_text(enum dr_period p, int64_t start, char *buf, size_t buf_bytes)
-{
-    char text[16];
-    size_t length = p == DR_P_ETERNITY ? 0 : dr_keyseq_period_write(start, text);
-    assert(buf_bytes > length);
-    memcpy(buf, text, length);
-    buf[length] = '\0';
-    return buf;
-}
-
 static unsigned read_number(const char *digits, size_t count)
 {
     unsigned n = 0;

@@ -82,7 +82,6 @@ void dr_keyseq_seek(struct dr_keyseq_at *at, const struct dr_keyseq *s, uint64_t
         rest -= s->section[at->section].per_service;
     }
     const struct keyseq_section *sec = &s->section[at->section];
-    at->in_section = rest;
     find_values(at, service, rest / sec->per_stem);
     rest %= sec->per_stem;
     for (at->period = 0; rest >= s->periods[sec->period[at->period]]; at->period++) {
@@ -95,7 +94,7 @@ void dr_keyseq_seek(struct dr_keyseq_at *at, const struct dr_keyseq *s, uint64_t
     at->key[at->stem_bytes] = '\0'; /* no digits yet */
 }
 
-/* Digits of the next key's period behind the stem. An hour that does not begin a day shares its day
+/* Digits of the next key's period after the stem. An hour that does not begin a day shares its day
  * with the key before. */
 static size_t write_digits(struct dr_keyseq_at *at, enum dr_period p)
 {
@@ -112,7 +111,7 @@ static size_t write_digits(struct dr_keyseq_at *at, enum dr_period p)
     return at->stem_bytes + DAY_DIGITS + (hour % 10 == 0 ? 1 : 2);
 }
 
-/* Behind the last period of its kind: the next kind of the same stem, or the next stem. */
+/* After the last period of its kind: the next kind of the same stem, or the next stem. */
 static void leave_period(struct dr_keyseq_at *at)
 {
     const struct keyseq_section *sec = &at->seq->section[at->section];
@@ -129,7 +128,6 @@ static void leave_period(struct dr_keyseq_at *at)
     enum dr_period p = sec->period[next];
     at->period = next;
     at->in_period = 0;
-    at->in_section++;
     at->start = dr_keyseq_period_start(p, at->seq->first[p]);
     at->stem_bytes = add_period_name(at->key, at->stem_bytes - head, p);
 }
@@ -143,7 +141,6 @@ static void step_on(struct dr_keyseq_at *at)
     if (at->in_period == s->periods[p]) {
         return; /* left on the next call: the caller still reads this key */
     }
-    at->in_section++;
     at->start = p == DR_P_HOUR ? at->start + HOUR_S
                                : dr_keyseq_period_start(p, s->first[p] + (int64_t)at->in_period);
 }

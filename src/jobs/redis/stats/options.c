@@ -47,19 +47,19 @@ static const struct dr_option options[] = {
 };
 
 /* Unix seconds become a number; dates, 20190101 too, are left to the job's parser. */
-static int convert_time(json_t *job, const char *key)
+static void convert_time(json_t *job, const char *key)
 {
     struct dr_date date;
     const char *text = dr_json_get_text(job, key);
-    bool is_number = text != NULL && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix;
-    return is_number ? json_object_set_new(job, key, json_integer(date.seconds)) : 0;
+    if (text != NULL && text[0] != '@' && dr_parse_date(text, &date) && date.is_unix) {
+        (void)json_object_set_new(job, key, json_integer(date.seconds));
+    }
 }
 
 static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 {
-    if (convert_time(d->job, "from") != 0 || convert_time(d->job, "to") != 0) {
-        return dr_fail_text(err);
-    }
+    convert_time(d->job, "from");
+    convert_time(d->job, "to");
     return dr_redis_join_urls(d, err);
 }
 

@@ -143,35 +143,28 @@ static void note_keys(struct dr_jr *jr, struct dr_request *r)
     dr_request_read_keys(jr, r, "marked zero_values overwrite partition_keys");
 }
 
-/* 3scale's ids are numbers, and clients send them as such. False if a text is not UTF-8. */
-static bool spell_out_ids(json_t *job)
+/* 3scale's ids are numbers, and clients send them as such. */
+static void spell_out_ids(json_t *job)
 {
     for (size_t l = 0; l < sizeof lists / sizeof lists[0]; l++) {
         json_t *list = json_object_get(job, lists[l]);
         for (size_t i = 0; i < json_array_size(list); i++) {
             const json_t *id = json_array_get(list, i);
-            if (json_is_integer(id) &&
-                json_array_set_new(list, i,
-                                   json_sprintf("%lld", (long long)json_integer_value(id))) != 0) {
-                return false;
+            if (json_is_integer(id)) {
+                (void)json_array_set_new(list, i,
+                                         json_sprintf("%lld", (long long)json_integer_value(id)));
             }
         }
     }
-    return true;
 }
 
 static enum dr_code read_selection(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     DR_AUTO(keyseq) struct dr_keyseq *seq = NULL;
     r->json = json_deep_copy(jr->object);
-    if (r->json == NULL) {
-        return dr_fail_text(err);
-    }
     DR_TRY(dr_redis_stats_unwrap(r->json, jr->path, err));
-    if (!spell_out_ids(r->json) ||
-        json_object_set_new(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION)) != 0) {
-        return dr_fail_text(err);
-    }
+    spell_out_ids(r->json);
+    DR_TRY(dr_json_set(r->json, DR_KEYSEQ_VERSION_KEY, json_integer(DR_KEYSEQ_VERSION), err));
     DR_TRY(normalise_time(jr->path, "to", r->json, err));
     DR_TRY(normalise_time(jr->path, "from", r->json, err));
     DR_TRY(dr_keyseq_create(r->json, jr->path, &seq, err));

@@ -84,10 +84,8 @@ void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
 {
     const struct dr_redis_stats *want = p->request->details;
     const json_t *job = p->request->json;
-    struct dr_str services;
-    struct dr_str selection;
-    dr_str_init(&services);
-    dr_str_init(&selection);
+    struct dr_str services = {0};
+    struct dr_str selection = {0};
     add_names(&services, json_object_get(job, "services"));
     dr_str_add(&services, want->service_count == 0 ? "all services" : "");
     add_selection(&selection, job, seq);

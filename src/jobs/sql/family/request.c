@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/request/parse.h"
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
@@ -85,8 +86,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     const char *column = NULL;
     const json_t *value = NULL;
     const char *engine = dr_url_engine(r->store_url);
-    if (engine == NULL || (strcmp(engine, "mysql") != 0 && strcmp(engine, "postgres") != 0 &&
-                           strcmp(engine, "sqlite") != 0)) {
+    if (engine == NULL || !dr_is_listed(engine, "mysql postgres sqlite")) {
         return dr_fail(
             err, DR_INPUT,
             "%s.store: a tenant column needs a mysql://, mariadb://, postgres:// or sqlite: URL",
@@ -94,9 +94,6 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     }
     DR_TRY(dr_sql_purge_read_database(jr, r, err));
     r->json = json_deep_copy(jr->object);
-    if (r->json == NULL) {
-        return dr_fail_text(err);
-    }
     json_t *tenant = json_object_get(r->json, "tenant");
     (void)snprintf(path, sizeof path, "%.460s.tenant", jr->path);
     dr_jr_init(&inner, tenant, path, err);

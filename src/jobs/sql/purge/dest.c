@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/request/parse.h"
 #include "jobs/sql/purge/kind.h"
 
@@ -17,8 +18,7 @@ static bool is_sql_url(const char *url)
 {
     const char *engine = dr_url_engine(url);
     return engine != NULL && strlen(url) <= URL_BYTES_MAX && strcmp(url, "sqlite:") != 0 &&
-           (strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0 ||
-            strcmp(engine, "sqlite") == 0);
+           dr_is_listed(engine, "mysql postgres sqlite");
 }
 
 enum dr_code dr_sql_purge_read_dest(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqltext.h"
 #include "store/command.h"
@@ -19,15 +20,10 @@
 
 enum { REPLICAS_MAX = 16, HOLD_DAYS_MAX = 3650, WHERE_BYTES = 512, OFFSET_BYTES = 16 };
 
-static bool has_engine(const char *url, const char *engine)
+static bool has_engine(const char *url, const char *engines)
 {
     const char *found = url == NULL ? NULL : dr_url_engine(url);
-    return found != NULL && strcmp(found, engine) == 0;
-}
-
-static bool is_server(const char *url)
-{
-    return has_engine(url, "mysql") || has_engine(url, "postgres");
+    return found != NULL && dr_is_listed(found, engines);
 }
 
 /* The database when the job names none: the URL's, which for PostgreSQL means its schema. */
@@ -35,7 +31,9 @@ static enum dr_code default_database(const struct dr_jr *jr, struct dr_request *
                                      struct dr_err *err)
 {
     struct dr_sqldb_url url = {.dialect = DR_SQL_SQLITE};
-    enum dr_code rc = is_server(r->store_url) ? dr_sqldb_url_read(r->store_url, &url, err) : DR_OK;
+    enum dr_code rc = has_engine(r->store_url, "mysql postgres")
+                          ? dr_sqldb_url_read(r->store_url, &url, err)
+                          : DR_OK;
     const char *name = url.dialect == DR_SQL_SQLITE    ? "main"
                        : url.dialect == DR_SQL_MARIADB ? url.database
                        : url.schema != NULL            ? url.schema
@@ -214,7 +212,7 @@ static enum dr_code check_table(const struct dr_jr *jr, const struct dr_sql_purg
 static enum dr_code check_replica(const struct dr_jr *jr, const struct dr_request *r, size_t i,
                                   const char *replica, struct dr_err *err)
 {
-    if (!is_server(r->store_url)) {
+    if (!has_engine(r->store_url, "mysql postgres")) {
         return dr_fail(err, DR_INPUT, "%s.replicas: an SQLite file has none", jr->path);
     }
     if (!has_engine(replica, dr_url_engine(r->store_url))) {
@@ -247,15 +245,9 @@ static enum dr_code take_replicas(struct dr_jr *jr, struct dr_request *r, struct
 /* Builds the job as it is stored. The hold becomes a date, because planning reads no clock. */
 static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *shallow = json_copy((json_t *)jr->object);
-    (void)json_object_del(shallow, "keys"); /* they go into slices */
-    r->json = json_deep_copy(shallow);
-    if (r->json == NULL) {
-        return dr_fail_text(err);
-    }
-    if (strcmp(dr_json_get_text(r->json, "store"), DR_SHARDED_URL) == 0 &&
-        json_object_set_new(r->json, "store", json_string(r->store_url)) != 0) { /* its front */
-        return dr_fail_text(err);
+    dr_request_copy_without_keys(jr, r);
+    if (dr_json_has_text(r->json, "store", DR_SHARDED_URL)) { /* it may have a front */
+        DR_TRY(dr_json_set(r->json, "store", json_string(r->store_url), err));
     }
     /* Without a database the adapter would read "a.b" as table b of schema a. */
     if (strchr(dr_sql_purge_of(r)->table, '.') != NULL) {
@@ -283,8 +275,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
     DR_TRY(jr->rc);
     DR_TRY(dr_sql_purge_read_sharded(jr, r, err));
-    if (!is_server(r->store_url) && !has_engine(r->store_url, "sqlite") &&
-        !dr_sql_purge_is_sharded(r)) {
+    if (!has_engine(r->store_url, "mysql postgres sqlite") && !dr_sql_purge_is_sharded(r)) {
         return dr_fail(err, DR_INPUT,
                        "%s.store: this kind needs a mysql://, mariadb://, postgres:// or sqlite: "
                        "URL",
