@@ -103,5 +103,4 @@ enum dr_code restore_sample(const struct dr_prepared *p, struct dr_sample *sampl
 bool restore_reveals_rows(const struct dr_request *r);
 
 extern const struct dr_kind dr_archive_restore_kind;
-extern const struct dr_form restore_form;
 extern const struct dr_runner restore_runner;

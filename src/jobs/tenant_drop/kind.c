@@ -1,12 +1,50 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes the kind "tenant.drop" to the rest of drover. */
+/* Describes the kind "tenant.drop" and the command `drover tenant drop`. */
 #include "jobs/tenant_drop/kind.h"
 
 #include <text/jobs/tenant_drop/schema.yaml.h>
 
+#include "engine/option_shared.h"
 #include "jobs/sql/family/kind.h"
+#include "jobs/sql/family_options.h"
 
-extern const struct dr_form dr_tenant_drop_form; /* options.c */
+static const struct dr_option options[] = {
+    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
+     .key = "collections", .is_many = true, .shown = 2, .traits = DR_KEY_PLAIN | DR_KEY_NAMES,
+     .safe_edit = DR_EDIT_FEWER_ITEMS},
+    {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
+     .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
+    {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
+     .type = DR_OPT_TEXT},
+    DR_OPTIONS_FAMILY,
+    DR_OPTIONS_SQL_CONSENT,
+    DR_OPTION_STORE,
+    {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant-column",
+     DR_OPT_TEXT, .key = "database", .shown = 1, .traits = DR_KEY_TARGET},
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    if (json_object_get(d->given, "database") == NULL &&
+        json_object_get(d->given, "tenant-column") == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover tenant drop needs --database or --tenant-column; see drover help "
+                       "tenant drop");
+    }
+    return dr_sql_family_adopt(d, "tenant-column", err);
+}
+
+static const struct dr_form form = {
+    .command = "tenant drop",
+    .summary = "erase all of one database",
+    .help =
+        "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
+        "--tenant-column the tenant is a set of rows instead (docs/purge-with-children.md).",
+    .options = options,
+    .finish = finish,
+};
 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
@@ -26,7 +64,7 @@ const struct dr_kind dr_tenant_drop_kind = {
     .summary = "Erase everything in a database, or the collections named",
     .say = {"erase", "erases", "erased", "items"},
     .policy = {.engines = "sqlite mysql postgres mongodb", .keys = "", .table_key = "collections"},
-    .form = &dr_tenant_drop_form,
+    .form = &form,
     .details_bytes = sizeof(struct dr_tenant_drop),
     .parse = dr_tenant_drop_parse,
     .survey = survey,

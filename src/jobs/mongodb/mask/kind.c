@@ -8,6 +8,29 @@
 #include "engine/plan/mask.h"
 #include "jobs/mongodb/purge/options.h"
 
+static const struct dr_option options[] = {
+    DR_OPTIONS_MONGODB_TARGET,    DR_OPTION_MASK,   DR_OPTIONS_AGE,
+    DR_OPTIONS_MONGODB_SELECTION, DR_OPTIONS_ERASE, {0},
+};
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    DR_TRY(dr_mongodb_purge_form.finish(d, err));
+    return dr_draft_masks(d, err);
+}
+
+static const struct dr_form form = {
+    .command = "mongodb mask",
+    .summary = "mask fields in MongoDB documents (short form of run)",
+    .help = "Builds a mongodb.mask job and runs it. The documents are selected as for mongodb "
+            "purge, and stay. Each is archived, and then the values of the --mask fields are "
+            "replaced. A path such as contacts.phone leads through arrays. Missing fields stay "
+            "missing, and masked values are not masked again. A rollback puts the values back "
+            "(docs/masking.md).",
+    .options = options,
+    .finish = finish,
+};
+
 struct mongodb_mask {
     struct dr_mongodb_drop purge; /* first, for the functions of that kind */
     struct dr_masks masks;
@@ -45,8 +68,6 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     return dr_mongodb_purge_plan(p, err);
 }
 
-extern const struct dr_form dr_mongodb_mask_form; /* options.c */
-
 const struct dr_kind dr_mongodb_mask_kind = {
     .name = "mongodb.mask",
     .summary = "Mask fields in the selected MongoDB documents",
@@ -56,7 +77,7 @@ const struct dr_kind dr_mongodb_mask_kind = {
                .table_key = "collections",
                .has_database_in_url = true},
     .schema = schema_yaml,
-    .form = &dr_mongodb_mask_form,
+    .form = &form,
     .keys = dr_mongodb_purge_keys,
     .needs_spec = true,
     .keeps_order = true,

@@ -40,9 +40,8 @@ enum {
     PROMOTE_ID_BYTES = 24,
 };
 
-/* ---- request.c, options.c, plan.c, runner.c ---- */
+/* ---- request.c, kind.c, plan.c, runner.c ---- */
 
-extern const struct dr_form promote_form;
 extern const struct dr_runner promote_runner;
 
 enum dr_code promote_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);

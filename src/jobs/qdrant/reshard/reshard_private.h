@@ -20,7 +20,7 @@ enum {
     RESHARD_ID_TEXT_BYTES = 40,
 };
 
-/* --- the job (request.c, survey.c, plan.c, options.c) ---------------------------------------- */
+/* --- the job (request.c, survey.c, plan.c, kind.c) ---------------------------------------- */
 
 struct reshard_job {
     uint64_t hold_s;
@@ -31,7 +31,6 @@ struct reshard_job {
     const char *name[2]; /* of both collections, once they are surveyed */
 };
 
-extern const struct dr_form reshard_form;
 extern const struct dr_runner reshard_runner;
 enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,

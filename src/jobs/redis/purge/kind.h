@@ -35,4 +35,3 @@ json_t *dr_redis_purge_spec(const struct dr_request *r, size_t first, size_t cou
 void dr_redis_purge_add_scope(struct dr_plan *p);
 
 extern const struct dr_kind dr_redis_purge_kind, dr_redis_expire_kind;
-extern const struct dr_form dr_redis_purge_form;

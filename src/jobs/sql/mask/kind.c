@@ -9,6 +9,47 @@
 #include "jobs/sql/purge/options.h"
 #include "sql/rows/mask.h"
 
+static const struct dr_option options[] = {
+    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
+     .key = "store", .is_url = true, .is_required = true},
+    DR_OPTION_SQL_DATABASE,
+    {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
+     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
+    DR_OPTION_MASK,
+    DR_OPTIONS_SQL_SELECTION,
+    DR_OPTION_SQL_KEY,
+    DR_OPTION_SQL_REPLICA,
+    DR_OPTIONS_SQL_GUARDS,
+    DR_OPTIONS_SQL_CONSENT,
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    if (json_object_get(d->given, "where") == NULL &&
+        json_object_get(d->given, "keys-from") == NULL &&
+        json_object_get(d->given, "older-than") == NULL &&
+        json_object_get(d->given, "keep-newest") == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover sql mask needs --where, --keys-from or --older-than; see drover "
+                       "help sql mask");
+    }
+    DR_TRY(dr_sql_purge_form.finish(d, err));
+    return dr_draft_masks(d, err);
+}
+
+static const struct dr_form form = {
+    .command = "sql mask",
+    .summary = "mask columns in rows of an SQL table (short form of run)",
+    .help = "Builds a sql.mask job and runs it, for MariaDB, MySQL, PostgreSQL and SQLite. The "
+            "rows are selected as for sql purge, and stay in the table. Each is archived, and then "
+            "the values of the --mask columns are replaced. NULL stays NULL, and masked values "
+            "are not masked again. A rollback puts the values back (docs/masking.md).",
+    .options = options,
+    .finish = finish,
+};
+
 struct sql_mask {
     struct dr_sql_purge purge; /* first, for the functions of that kind */
     struct dr_sql_mask_survey survey;
@@ -69,15 +110,13 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     return dr_sql_purge_plan(p, err);
 }
 
-extern const struct dr_form dr_sql_mask_form; /* options.c */
-
 const struct dr_kind dr_sql_mask_kind = {
     .name = "sql.mask",
     .summary = "Mask columns in the selected rows of an SQL table",
     .say = {"mask", "masks", "masked", "rows"},
     .policy = {.engines = "sqlite mysql postgres", .keys = "mask", .table_key = "table"},
     .schema = schema_yaml,
-    .form = &dr_sql_mask_form,
+    .form = &form,
     .keys = dr_sql_purge_keys,
     .has_own_database = true,
     .needs_spec = true,

@@ -1,11 +1,54 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes the kind "sql.purge" to the rest of drover. */
+/* Describes the kind "sql.purge" and the command `drover sql purge`. */
 #include "jobs/sql/purge/kind.h"
 
+#include <string.h>
 #include <text/jobs/sql/purge/schema.yaml.h>
 
+#include "base/csv.h"
+#include "engine/draft.h"
+#include "jobs/sql/family_options.h"
 #include "jobs/sql/purge/options.h"
+#include "store/sharded.h"
 
+static const struct dr_option options[] = {
+    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
+     .key = "store", .is_url = true},
+    DR_OPTION_SQL_DATABASE,
+    {"table", "NAME", "the table to purge, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
+     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
+    DR_OPTIONS_SQL_SELECTION,
+    DR_OPTION_SQL_KEY,
+    {"order-by", "COL", "the same as --key", DR_OPT_TEXT, .key = "key", .is_many = true},
+    {"limit-per-batch", "N", "the same as --batch-max", DR_OPT_U64,
+     .key = "tuning.batch_items_max"},
+    DR_OPTION_SQL_REPLICA,
+    {"dest", "URL", "move the rows to a history table in this database", DR_OPT_TEXT, .key = "dest",
+     .is_url = true, .shown = 7, .traits = DR_KEY_URL | DR_KEY_IN_TARGET | DR_KEY_METHOD,
+     .safe_edit = DR_EDIT_SAME_PLACE},
+    {"dest-table", "NAME", "the history table (default: as --table); created if missing",
+     DR_OPT_TEXT, .key = "dest_table", .shown = 8, .traits = DR_KEY_TARGET | DR_KEY_METHOD},
+    {"dest-database", "NAME", "its database (PostgreSQL: its schema), if not that of --dest",
+     DR_OPT_TEXT, .key = "dest_database", .shown = 7, .traits = DR_KEY_TARGET | DR_KEY_METHOD},
+    {"mode", "rows|truncate|drop", "the rows of --where (default), or the whole table", DR_OPT_TEXT,
+     .key = "mode", .shown = 6, .traits = DR_KEY_SELECTS},
+    {"hold-days", "DAYS", "with --mode drop: keep the renamed table this long", DR_OPT_DAYS,
+     .key = "hold_days", .shown = 6, .traits = DR_KEY_PLAIN},
+    {"drop-partitions", NULL, "archive and drop the partitions that --where covers whole",
+     DR_OPT_FLAG, .key = "drop_partitions", .shown = 6, .traits = DR_KEY_PLAIN | DR_KEY_METHOD,
+     .safe_edit = DR_EDIT_TURN_OFF},
+    DR_OPTIONS_SQL_GUARDS,
+    {"with-children", NULL, "also delete all rows that depend on the chosen ones",
+     .type = DR_OPT_FLAG},
+    {"cut-chain", "COL", "set this column to NULL where it refers to a purged row of the table",
+     DR_OPT_TEXT, .key = "cut_chain", .is_many = true},
+    DR_OPTIONS_FAMILY,
+    DR_OPTIONS_SQL_CONSENT,
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+/* The keys that no option names. */
 const struct dr_option dr_sql_purge_keys[] = {
     DR_KEYS_SQL_LIST,
     {.key = "last_key", .traits = DR_KEY_HASHED},
@@ -15,6 +58,85 @@ const struct dr_option dr_sql_purge_keys[] = {
      .traits = DR_KEY_SELECTS | DR_KEY_IN_TARGET,
      .safe_edit = DR_EDIT_FEWER_MEMBERS},
     {0},
+};
+
+/* Columns of the key: repeated, or in one value with commas between. */
+static enum dr_code add_columns(const char *option, const char *text, json_t *list,
+                                struct dr_err *err)
+{
+    const char *at = text;
+    for (;;) {
+        size_t bytes = strcspn(at, ",");
+        if (bytes == 0) {
+            return dr_fail(err, DR_USAGE, "--%s: an empty name in \"%.80s\"", option, text);
+        }
+        if (json_array_append_new(list, json_stringn(at, bytes)) != 0) {
+            return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8", option);
+        }
+        if (at[bytes] == '\0') {
+            return DR_OK;
+        }
+        at += bytes + 1;
+    }
+}
+
+/* The job holds the file's text, because only the table shows which column is meant. */
+static enum dr_code load_keys(const char *path, json_t *job, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_draft_load_list(path, &text, err));
+    return dr_json_set(job, "keys", dr_csv_text_json(text), err);
+}
+
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    const char *mode = dr_json_get_text(d->job, "mode");
+    const char *list = dr_json_get_text(d->given, "keys-from");
+    if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
+        list == NULL && json_object_get(d->job, "older_than") == NULL &&
+        json_object_get(d->job, "keep_newest") == NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "drover sql purge needs --where, --older-than, --keep-newest or "
+                       "--keys-from; see drover help sql purge");
+    }
+    if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
+        return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
+    }
+    if (json_object_get(d->job, "store") == NULL) {
+        DR_TRY(dr_json_set(d->job, "store", json_string(DR_SHARDED_URL), err));
+    }
+    const char *option = json_object_get(d->given, "key") != NULL ? "key" : "order-by";
+    const json_t *values = json_object_get(d->given, option);
+    DR_TRY(dr_sql_family_adopt(d, "with-children", err));
+    if (list != NULL) {
+        DR_TRY(load_keys(list, d->job, err));
+    }
+    if (values == NULL) {
+        return DR_OK;
+    }
+    json_t *columns = json_array();
+    DR_TRY(dr_json_set(d->job, "key", columns, err));
+    for (size_t i = 0; i < json_array_size(values); i++) {
+        DR_TRY(add_columns(option, json_string_value(json_array_get(values, i)), columns, err));
+    }
+    return DR_OK;
+}
+
+const struct dr_form dr_sql_purge_form = {
+    .command = "sql purge",
+    .summary = "delete rows of an SQL table by an expression",
+    .help =
+        "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
+        "SQLite. Needs --table, a selection (--where, --older-than with --field, --keep-newest or "
+        "--keys-from; docs/ages.md), and --url unless drover has sharded the "
+        "table. Rows are deleted in batches "
+        "along a key, each "
+        "archived first; the server must show that it uses an index. With --mode truncate or drop, "
+        "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "
+        "--dest moves the rows to a history table. --with-children follows foreign keys "
+        "(docs/purge-with-children.md).",
+    .options = options,
+    .finish = finish,
 };
 
 const struct dr_kind dr_sql_purge_kind = {
