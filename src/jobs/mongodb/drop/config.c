@@ -345,9 +345,10 @@ enum dr_code dr_mongodb_order_finish(struct dr_mongodb_order *o, const char *nam
     return DR_OK;
 }
 
-void dr_auto_mongodb_order(struct dr_mongodb_order *o)
+void dr_mongodb_order_fini(struct dr_mongodb_order *o)
 {
     dr_free(o->uri);
     dr_free(o->config_uri);
     dr_free(o->status_uri);
+    *o = (struct dr_mongodb_order){0};
 }
