@@ -29,7 +29,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from harness import Failed, finish, start_command  # noqa: E402
+from harness import Failed, finish, start_command, truth  # noqa: E402
 
 SHARDS = ("s1", "s2", "s3", "s4")
 TRIES_MAX = 20
@@ -282,23 +282,17 @@ def at_random(bench, rng, took):
 
 
 class Tally:
-    """What the lanes count together."""
+    """What the lanes count together. The harness gets the outcome of each trial."""
 
     def __init__(self):
         self.lock = threading.Lock()
-        self.passed = self.failed = self.kills = 0
+        self.failed = self.kills = 0
 
-    def add(self, kills=None, complaint=None):
+    def add(self, kills=0, complaint=None):
+        truth("crash:", not complaint, complaint)
         with self.lock:
-            if complaint:
-                self.failed += 1
-                print(f"crash: FAILED {complaint}", flush=True)
-            else:
-                self.passed += 1
-                self.kills += kills
-
-    def counts(self):
-        return self.passed, self.failed, self.kills
+            self.failed += bool(complaint)
+            self.kills += kills
 
 
 def in_lanes(lanes, work):
@@ -309,7 +303,7 @@ def in_lanes(lanes, work):
 
 def kill_at_points(lanes, kind, points, only, nths, paired=False):
     """Every named point, in the run and in the rollback; if `paired`, one of each in the same trial.
-    Returns passed, failed, kills."""
+    Returns the number of kills."""
     todo, tally = queue.SimpleQueue(), Tally()
     runs, rollbacks = ([f"{point}@{nth}" for point in sorted(found) if not only or only == point for nth in nths]
                        for found in points)
@@ -326,11 +320,11 @@ def kill_at_points(lanes, kind, points, only, nths, paired=False):
                     tally.add(complaint=f"{kind}, run killed at {in_run}, rollback at {in_rollback}: {e}")
 
     in_lanes(lanes, work)
-    return tally.counts()
+    return tally.kills
 
 
 def kill_at_random(lanes, seed, took, kills_max):
-    """Trials until there were so many kills. Returns passed, failed, kills."""
+    """Trials until there were so many kills. Returns the number of kills."""
     rng, tally = random.Random(seed), Tally()
 
     def work(bench):
@@ -343,7 +337,7 @@ def kill_at_random(lanes, seed, took, kills_max):
                 tally.add(complaint=f"at random, trial seed {state}: {e}")
 
     in_lanes(lanes, work)
-    return tally.counts()
+    return tally.kills
 
 
 def main():
@@ -356,7 +350,7 @@ def main():
     p.add_argument("--lanes", type=int, default=LANES)
     args = p.parse_args()
     bench = Bench(os.path.abspath(args.build), args.rows)
-    passed = failed = kills = 0
+    kills = 0
     try:
         lanes = [bench.lane(i) for i in range(args.lanes)]
         points = {}
@@ -370,14 +364,12 @@ def main():
                   for kind in KINDS if kind != "drop"}
         for kind, where, nths in (("drop", points["drop"], (1, 4)), ("tables", beyond["tables"], (1, 2)),
                                   ("purge", beyond["purge"], (1, 2))):
-            p, f, k = kill_at_points(lanes, kind, where, args.only, nths)
-            passed, failed, kills = passed + p, failed + f, kills + k
-        p, f, k = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
-        passed, failed = passed + p, failed + f
+            kills += kill_at_points(lanes, kind, where, args.only, nths)
+        k = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
         print(f"crash: {kills + k} kills, {k} of them at random (seed {args.seed})")
     finally:
         shutil.rmtree(bench.top, ignore_errors=True)
-    return finish(passed=passed, failed=failed)
+    return finish()
 
 
 if __name__ == "__main__":

@@ -189,7 +189,7 @@ def main():
     args = p.parse_args()
     available = subprocess.run([SERVER_SCRIPT, "available"], capture_output=True, text=True, check=False)
     skip_suite_if(available.returncode and available.stdout.strip(), "crash_mongodb")
-    passed = failed = kills = 0
+    kills = 0
     bench = Bench(os.path.abspath(args.build), args.documents, args.long)
     lanes = [bench]
     try:
@@ -204,14 +204,12 @@ def main():
                                    ("purge", beyond["purge"], 2)):
             again = [{p for p in found if args.long or not p.startswith(LOCAL_POINTS)} for found in where]
             for chosen, nth in ((where, 1), (again, later)):
-                done, bad, killed = kill_at_points(lanes, kind, chosen, args.only, [nth], paired=True)
-                passed, failed, kills = passed + done, failed + bad, kills + killed
-        done, bad, killed = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
-        passed, failed = passed + done, failed + bad
+                kills += kill_at_points(lanes, kind, chosen, args.only, [nth], paired=True)
+        killed = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
         print(f"crash: {kills + killed} kills, {killed} of them at random (seed {args.seed})")
     finally:
         bench.stop()
-    return finish(passed=passed, failed=failed)
+    return finish()
 
 
 if __name__ == "__main__":

@@ -24,8 +24,8 @@ from concurrent.futures import ThreadPoolExecutor
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE), str(HERE.parent / "support")]
 from crash import Trial, folder, kill_at_points, kill_at_random, learn_points  # noqa: E402
-from sql_database import Database, why_missing  # noqa: E402
-from harness import Failed, finish  # noqa: E402
+from sql_database import Database  # noqa: E402
+from harness import Failed, finish, installed, truth  # noqa: E402
 
 WHERE = {"number": "due < 7000", "text": "due >= 5000 OR kept IS NULL"}
 JOBS = ("number", "text")  # by a number, and by two columns of which one is text: two ways to walk
@@ -169,12 +169,8 @@ class SqlTrial(Trial):
 
 
 def crash(build, kind, args):
-    """Returns the numbers of passed, failed and skipped trials."""
-    if reason := why_missing(kind):
-        print(f"SKIP kills on {kind}: {reason}")
-        return 0, 0, 1
     bench = SqlBench(build, kind, args.rows)
-    passed = failed = kills = 0
+    kills = 0
     try:
         lanes = [bench.lane(i) for i in range(args.lanes)]
         points, took = {}, {}
@@ -187,18 +183,14 @@ def crash(build, kind, args):
               f"{len(points['number'][1])} in a rollback")
         beyond = [points["text"][i] - points["number"][i] for i in (0, 1)]
         for name, where, nths in (("number", points["number"], (1, 4)), ("text", beyond, (1, 2))):
-            p, f, k = kill_at_points(lanes, name, where, args.only, nths, paired=True)
-            passed, failed, kills = passed + p, failed + f, kills + k
+            kills += kill_at_points(lanes, name, where, args.only, nths, paired=True)
         if not args.only:
-            p, f, k = kill_at_random(lanes, args.seed, took, args.random)
-            passed, failed = passed + p, failed + f
+            k = kill_at_random(lanes, args.seed, took, args.random)
             print(f"crash: {kills + k} kills on {kind}, {k} of them at random (seed {args.seed})")
     except Failed as e:
-        failed += 1
-        print(f"crash: FAILED: {kind}: {e}")
+        truth(f"crash: {kind}:", False, e)
     finally:
         bench.close()
-    return passed, failed, 0
 
 
 def main():
@@ -215,9 +207,8 @@ def main():
     kinds = args.kind = args.kind or ["mariadb", "postgres", *["mysql"] * args.long]
     # All at the same time: most of it is waiting for the servers.
     with ThreadPoolExecutor(len(kinds)) as pool:
-        counts = list(pool.map(lambda kind: crash(os.path.abspath(args.build), kind, args), kinds))
-    passed, failed, skipped = (sum(column) for column in zip(*counts))
-    return finish(passed=passed, failed=failed, skipped=skipped)
+        list(pool.map(lambda kind: crash(os.path.abspath(args.build), kind, args), installed(kinds)))
+    return finish()
 
 
 if __name__ == "__main__":
