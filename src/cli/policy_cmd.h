@@ -41,8 +41,3 @@ DR_MUST enum dr_code dr_cli_policy_conclude(struct dr_cli *c, int64_t op_id, int
 /* follow.c: as dr_cli_pool, but also for the operations that `choice` names. */
 DR_MUST enum dr_code dr_cli_pool_of_choice(struct dr_cli *c, int64_t op_id,
                                            const struct dr_pool_choice *choice, struct dr_err *err);
-
-static inline void dr_auto_policy_set(struct dr_policy_set **p)
-{
-    dr_policy_set_destroy(*p);
-}

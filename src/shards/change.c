@@ -92,9 +92,8 @@ static void change_in_block(struct admin_script *x, const char *statement, bool 
     uint32_t wait_s = (wait_ms + 999) / 1000;
     const char *lock = dr_sql_format(&x->sql, "MD5(CONCAT(DATABASE(), ' drover %s'))", x->id->name);
     if (strcmp(admin_text(x, "SELECT GET_LOCK(%s, %u)", lock, wait_s), "1") != 0 &&
-        x->sql.rc == DR_OK) {
-        x->sql.rc =
-            dr_fail(x->sql.err, DR_BUSY, "an earlier try is still changing %s", x->id->name);
+        dr_sql_ok(&x->sql)) {
+        dr_sql_fail(&x->sql, DR_BUSY, "an earlier try is still changing %s", x->id->name);
     }
     const char *state = noted_state(x);
     if (state[0] != '\0') { /* the last try may have ended before it could do this */
@@ -131,9 +130,9 @@ enum dr_code dr_shard_change(struct dr_store *s, const struct dr_shard_id *id,
     admin_ensure_table(
         &x, notes_table(&x),
         "name VARCHAR(64) PRIMARY KEY, operation VARCHAR(64) NOT NULL, state VARCHAR(8) NOT NULL");
-    if (x.sql.rc == DR_OK && x.sql.dialect == DR_SQL_MARIADB) {
+    if (dr_sql_ok(&x.sql) && x.sql.dialect == DR_SQL_MARIADB) {
         change_in_block(&x, admin_fill(&x, statement), is_undo, wait_ms);
-    } else if (x.sql.rc == DR_OK) {
+    } else if (dr_sql_ok(&x.sql)) {
         change_in_transaction(&x, admin_fill(&x, statement), is_undo, wait_ms);
     }
     return admin_end(&x);

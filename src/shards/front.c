@@ -24,9 +24,9 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
     x->sql.rc = dr_sqldb_url_parse(first, &url, x->sql.err);
-    if (x->sql.rc == DR_OK && !exists) {
+    if (dr_sql_ok(&x->sql) && !exists) {
         engine_of(x)->add_server(x, name, &url, hosts);
-    } else if (x->sql.rc == DR_OK && url.password != NULL) {
+    } else if (dr_sql_ok(&x->sql) && url.password != NULL) {
         engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
@@ -40,7 +40,7 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
     json_t *known = upkeep == NAME_ONLY ? NULL : admin_query(x, engine_of(x)->list_servers);
     json_t *names = admin_keep(x, json_array());
     const size_t known_count = json_array_size(known);
-    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(urls); i++) {
+    for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(urls); i++) {
         unsigned long long hash = admin_hash_of_url(admin_at(urls, i));
         json_t *name = admin_keep(x, json_sprintf("%s%016llx", prefix, hash));
         if (json_array_append(names, name) != 0) {
@@ -64,7 +64,7 @@ static const json_t *find_servers(struct admin_script *x, const json_t *urls, en
 
 static struct admin_layout layout_of(struct admin_script *x, const struct dr_front *f)
 {
-    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(f->urls); i++) {
+    for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(f->urls); i++) {
         x->sql.rc = dr_shard_check_name(admin_at(f->tables, i), x->sql.err);
     }
     return (struct admin_layout){.tables = f->tables,
@@ -101,7 +101,7 @@ static void make_new(struct admin_script *x, struct admin_script *model, const s
     engine->prepare(x);
     (void)find_servers(x, f->node_urls, RENEW_PASSWORDS);
     const struct admin_layout layout = layout_of(x, f);
-    if (x->sql.rc == DR_OK) {
+    if (dr_sql_ok(&x->sql)) {
         engine->make(x, model, layout);
     }
 }
@@ -114,7 +114,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
     }
-    if (x.sql.rc != DR_OK || (exists && model == NULL)) {
+    if (!dr_sql_ok(&x.sql) || (exists && model == NULL)) {
         return admin_end(&x);
     }
     if (model == NULL) {
@@ -142,7 +142,7 @@ enum dr_code dr_front_copy_grants(struct dr_store *s, const struct dr_front *f,
     struct admin_script m = admin_begin(model, &f->id, err);
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *grants = admin_grants(&m);
-    if (m.sql.rc == DR_OK && x.sql.is_pg) {
+    if (dr_sql_ok(&m.sql) && x.sql.is_pg) {
         dr_sql_exec(&x.sql, "%s", admin_closing(&x, f->id.name, NULL));
     }
     admin_exec_all(&x, grants);
@@ -156,10 +156,10 @@ enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f, const 
     struct admin_script x = admin_begin(s, &f->id, err);
     const json_t *urls = admin_keep(&x, json_pack("[s]", node_url));
     const char *server = admin_at(find_servers(&x, urls, ADD_MISSING), 0);
-    if (x.sql.rc == DR_OK) {
+    if (dr_sql_ok(&x.sql)) {
         engine_of(&x)->ask_server(&x, server);
         x.sql.rc =
-            x.sql.rc == DR_OK ? DR_OK : DR_BUSY; /* whatever the node said, the front is well */
+            dr_sql_ok(&x.sql) ? DR_OK : DR_BUSY; /* whatever the node said, the front is well */
     }
     return admin_end(&x);
 }
@@ -180,10 +180,10 @@ enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct 
             &x.sql, "%s",
             admin_replace(&x, admin_fill(&x, engine_of(&x)->drop), "{stem}", admin_stem(&x, "")));
     }
-    bool is_gone = x.sql.rc == DR_OK;
+    bool is_gone = dr_sql_ok(&x.sql);
     drop_servers_except(&x, NULL);
-    if (is_gone && x.sql.rc == DR_DENIED) { /* then this user has not made any either */
-        x.sql.rc = DR_OK;
+    if (is_gone) { /* a user who may not drop servers has not made any either */
+        dr_sql_forgive(&x.sql, DR_DENIED);
     }
     return admin_end(&x);
 }
@@ -192,10 +192,9 @@ enum dr_code dr_front_lock(struct dr_store *s, const struct dr_front *f, uint32_
                            struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, &f->id, err);
-    if (!admin_is_stamped(&x) && x.sql.rc == DR_OK) {
-        x.sql.rc =
-            dr_fail(err, DR_CONFLICT, "the front's table %s is missing or belongs to someone else",
-                    f->id.name);
+    if (!admin_is_stamped(&x) && dr_sql_ok(&x.sql)) {
+        dr_sql_fail(&x.sql, DR_CONFLICT,
+                    "the front's table %s is missing or belongs to someone else", f->id.name);
     }
     (void)find_servers(&x, f->node_urls, ADD_MISSING);
     engine_of(&x)->lock(&x, wait_ms, wait_ms + LOCK_GRACE_MS);

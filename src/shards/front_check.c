@@ -25,7 +25,7 @@ const json_t *admin_facts(struct admin_script *x, const char *table)
     json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
                                             "columns", "rules", "key", "hash", "numbered", "flaws",
                                             "loose", "settings", "outdated", "shards"));
-    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(lines); i++) {
+    for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(lines); i++) {
         const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");
         if (json_array_append_new(json_object_getn(facts, line, bytes),
@@ -52,14 +52,14 @@ enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **o
                                struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, NULL, err);
-    if (x.sql.rc == DR_OK) {
+    if (dr_sql_ok(&x.sql)) {
         x.sql.rc = dr_shard_check_name(table, err);
     }
     const json_t *facts = admin_facts(&x, table);
     if (dr_json_get_length(facts, "columns") == 0) {
         dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", table);
     }
-    *out = x.sql.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : NULL;
     return admin_end(&x);
 }
 
@@ -118,10 +118,10 @@ static void begin_trial(struct admin_script *x)
         return;
     }
     if (strcmp(admin_text(x, "SELECT GET_LOCK(" TRIAL_LOCK ", %d)", TRIAL_TIME_S), "1") != 0 &&
-        x->sql.rc == DR_OK) {
-        x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "another plan is using the table " TRIAL);
+        dr_sql_ok(&x->sql)) {
+        dr_sql_fail(&x->sql, DR_BUSY, "another plan is using the table " TRIAL);
     }
-    dr_sql_exec(&x->sql, "%s", "DROP TABLE IF EXISTS " TRIAL);
+    dr_sql_exec(&x->sql, "DROP TABLE IF EXISTS " TRIAL);
 }
 
 /* What a lost connection leaves is dropped by the next trial. */
@@ -131,7 +131,7 @@ static enum dr_code end_trial(struct admin_script *x)
     if (x->sql.is_pg) {
         dr_sql_rollback(&end.sql);
     } else {
-        dr_sql_exec(&end.sql, "%s",
+        dr_sql_exec(&end.sql,
                     "BEGIN NOT ATOMIC IF IS_USED_LOCK(" TRIAL_LOCK ") = CONNECTION_ID() THEN "
                     "DROP TABLE IF EXISTS " TRIAL "; DO RELEASE_LOCK(" TRIAL_LOCK "); END IF; END");
     }
@@ -149,7 +149,7 @@ enum dr_code dr_front_try_columns(struct dr_store *node, const char *columns, co
     begin_trial(&x);
     dr_sql_exec(&x.sql, "CREATE TABLE " TRIAL " (%s) %s", admin_own_names(&x, columns), extra);
     const json_t *facts = admin_facts(&x, TRIAL);
-    *facts_out = x.sql.rc == DR_OK ? json_incref((json_t *)facts) : NULL;
+    *facts_out = dr_sql_ok(&x.sql) ? json_incref((json_t *)facts) : NULL;
     (void)end_trial(&x);
     if (x.sql.dialect == DR_SQL_MARIADB && dr_json_get_length(*facts_out, "loose") > 0) {
         return dr_fail(
@@ -171,7 +171,7 @@ static enum dr_code refuse_new_key(const json_t *before, struct dr_err *err)
 void admin_need_same_hash(struct admin_script *x, const json_t *before)
 {
     const json_t *now = admin_facts(x, x->id->name);
-    if (x->sql.rc == DR_OK &&
+    if (dr_sql_ok(&x->sql) &&
         !json_equal(json_object_get(before, "hash"), json_object_get(now, "hash"))) {
         x->sql.rc = refuse_new_key(before, x->sql.err);
     }
@@ -218,7 +218,7 @@ static const json_t *run_trial(struct admin_script *x, const char *statement,
                              : "CREATE TABLE " TRIAL " LIKE \"%s\"",
                 name);
     const json_t *before = admin_facts(x, TRIAL);
-    *before_out = x->sql.rc == DR_OK ? before : NULL;
+    *before_out = dr_sql_ok(&x->sql) ? before : NULL;
     const char *tried = dr_sql_format(&x->sql, "%.*s" TRIAL "%s", (int)(table.at - statement),
                                       statement, table.at + table.len);
     dr_sql_exec(&x->sql, "%s",
@@ -236,27 +236,26 @@ enum dr_code dr_front_try_change(struct dr_store *s, const struct dr_shard_id *i
     const bool is_front = admin_is_front(&x);
     const char *text = admin_fill(&x, statement);
     const json_t *now = admin_facts(&x, id->name);
-    if (x.sql.rc == DR_OK &&
+    if (dr_sql_ok(&x.sql) &&
         admin_writes_key(&x, text, id->name, admin_at(json_object_get(now, "key"), 0))) {
         x.sql.rc = refuse_new_key(now, err);
-    } else if (x.sql.rc == DR_OK && admin_altered_table(&x, text, id->name).len > 0 &&
+    } else if (dr_sql_ok(&x.sql) && admin_altered_table(&x, text, id->name).len > 0 &&
                admin_replaces_table(&x, text, is_front && x.sql.dialect == DR_SQL_MARIADB)) {
-        x.sql.rc = dr_fail(err, DR_REFUSED,
-                           "the table's name, and the engine and partitions of a front, cannot be "
-                           "changed; for options of the shards, add --on-fronts never");
+        dr_sql_fail(&x.sql, DR_REFUSED,
+                    "the table's name, and the engine and partitions of a front, cannot be "
+                    "changed; for options of the shards, add --on-fronts never");
     }
-    if (x.sql.rc != DR_OK || !dr_sql_begins_with(text, definitions)) {
+    if (!dr_sql_ok(&x.sql) || !dr_sql_begins_with(text, definitions)) {
         return admin_end(&x);
     }
     const json_t *before = NULL;
     begin_trial(&x);
     const json_t *after = run_trial(&x, text, &before);
-    if (x.sql.rc == DR_OK && before != NULL) {
+    if (dr_sql_ok(&x.sql) && before != NULL) {
         x.sql.rc = judge_change(&x, before, after, is_alone);
-    } else if (x.sql.rc != DR_OK && !is_front) { /* its stand-in lacks some names and rights */
-        dr_err_clear(err);
-        x.sql.rc = DR_OK;
-    } else if (x.sql.rc != DR_OK && x.sql.rc != DR_BUSY && x.sql.rc != DR_UNREACHABLE) {
+    } else if (!dr_sql_ok(&x.sql) && !is_front) { /* its stand-in lacks some names and rights */
+        dr_sql_forgive(&x.sql, x.sql.rc);
+    } else if (!dr_sql_ok(&x.sql) && x.sql.rc != DR_BUSY && x.sql.rc != DR_UNREACHABLE) {
         dr_wrap(err, "the statement would fail on the front");
         x.sql.rc = DR_REFUSED;
     }
@@ -301,7 +300,7 @@ enum dr_code dr_front_check_rows(struct dr_store *s, const struct dr_front *f, s
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     const char *key = admin_at(json_object_get(admin_facts(&x, f->id.name), "key"), 0);
-    for (size_t shard = 0; x.sql.rc == DR_OK && shard < json_array_size(f->tables); shard++) {
+    for (size_t shard = 0; dr_sql_ok(&x.sql) && shard < json_array_size(f->tables); shard++) {
         if (x.sql.is_pg ? has_stray_row_postgres(&x, key, shard, f)
                         : has_stray_row_spider(&x, key, shard)) {
             x.sql.rc =

@@ -172,7 +172,7 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
 {
     const char *schema = admin_text(model, "SELECT current_schema()");
     const char *shape = admin_at(admin_query(model, admin_fill(model, postgres_front_sql)), 0);
-    if (model->sql.rc != DR_OK) {
+    if (!dr_sql_ok(&model->sql)) {
         return;
     }
     if (shape[0] == '\0') {

@@ -30,9 +30,8 @@ static void prepare(struct admin_script *x)
 {
     const json_t *found = admin_query(
         x, "SELECT 1 FROM information_schema.ENGINES WHERE ENGINE = 'SPIDER' AND SUPPORT <> 'NO'");
-    if (x->sql.rc == DR_OK && json_array_size(found) == 0) {
-        x->sql.rc =
-            dr_fail(x->sql.err, DR_REFUSED,
+    if (dr_sql_ok(&x->sql) && json_array_size(found) == 0) {
+        dr_sql_fail(&x->sql, DR_REFUSED,
                     "the front lacks the Spider engine; install mariadb-plugin-spider there");
     }
 }
@@ -194,13 +193,12 @@ static void exec_always(struct admin_script *x, const char *statement)
 /* Goes on if the account lacks the right. `health` then reports what the front is without. */
 static void exec_if_allowed(struct admin_script *x, const char *statement)
 {
-    if (x->sql.rc != DR_OK) {
+    if (!dr_sql_ok(&x->sql)) {
         return;
     }
     dr_sql_exec(&x->sql, "%s", statement);
-    if (x->sql.rc != DR_OK && dr_code_retry(x->sql.rc) == DR_RETRY_NEVER) {
-        x->sql.rc = DR_OK;
-        dr_err_clear(x->sql.err);
+    if (!dr_sql_ok(&x->sql) && dr_code_retry(x->sql.rc) == DR_RETRY_NEVER) {
+        dr_sql_forgive(&x->sql, x->sql.rc);
     }
 }
 
@@ -291,7 +289,7 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
                     partitioning(x, key, layout));
         add_triggers(x, exec_always);
         apply_settings(x);
-    } else if (model->sql.rc == DR_OK) {
+    } else if (dr_sql_ok(&model->sql)) {
         x->sql.rc =
             dr_fail(x->sql.err, DR_UNSUPPORTED, "the definition of %s cannot be read", shard);
     }
@@ -343,9 +341,9 @@ static void point(struct admin_script *x, struct admin_layout layout)
         const char *key = dr_sql_format(&x->sql, "%.*s", (int)strcspn(from, "\n") - 1, from);
         dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
                     partitioning(x, key, layout));
-    } else if (x->sql.rc == DR_OK) {
-        x->sql.rc = dr_fail(x->sql.err, DR_CONFLICT,
-                            "the front's table %s is no longer partitioned by key", x->id->name);
+    } else if (dr_sql_ok(&x->sql)) {
+        dr_sql_fail(&x->sql, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
+                    x->id->name);
     }
 }
 

@@ -172,7 +172,7 @@ enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from,
     struct comparison c = {
         .from = from, .to = to, .span = {.after = *cursor, .arena = dr_arena_create(ARENA_BYTES)}};
     *out = (struct dr_shard_compared){0};
-    enum dr_code rc = c.span.arena == NULL ? dr_fail_nomem(err) : check_layouts(from, to, err);
+    enum dr_code rc = check_layouts(from, to, err);
     for (uint32_t s = 0; rc == DR_OK && s < from->shard_count; s++) {
         rc = ops_of(from)->narrow(place_of(from, s, 0), &c.span, rows_max, err);
     }

@@ -25,7 +25,7 @@ enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *er
             x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = x.sql.rc == DR_OK ? json_incref(owners) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(owners) : NULL;
     return admin_end(&x);
 }
 

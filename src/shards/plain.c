@@ -67,7 +67,7 @@ static const char *ask(struct admin_script *x, const char *query)
 
 static enum dr_code end_with(struct admin_script *x, json_t *result, json_t **out)
 {
-    *out = x->sql.rc == DR_OK ? json_incref(result) : NULL;
+    *out = dr_sql_ok(&x->sql) ? json_incref(result) : NULL;
     return admin_end(x);
 }
 
@@ -77,11 +77,11 @@ static json_t *find_obstacles(struct admin_script *x)
     const char *query = admin_replace(x, dialects[x->sql.dialect].obstacles, "{is_front}",
                                       admin_is_stamped(x) ? "TRUE" : "FALSE");
     const json_t *rows = admin_query(x, admin_fill(x, query));
-    for (size_t i = 0; x->sql.rc == DR_OK && i < json_array_size(rows); i++) {
+    for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(rows); i++) {
         json_t *one = NULL;
         x->sql.rc = dr_json_parse("an obstacle", admin_at(rows, i), strlen(admin_at(rows, i)), &one,
                                   x->sql.err);
-        if (x->sql.rc != DR_OK || admin_keep(x, one) == NULL ||
+        if (!dr_sql_ok(&x->sql) || admin_keep(x, one) == NULL ||
             (*dr_json_get_string(one, "if") != '\0' &&
              *admin_text(x, "%s", dr_json_get_string(one, "if")) == '\0')) {
             continue;
@@ -109,9 +109,9 @@ enum dr_code dr_plain_describe(struct dr_store *s, const struct dr_shard_id *id,
                                struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    if (json_array_size(admin_comment(&x, id->name)) == 0 && x.sql.rc == DR_OK) {
-        x.sql.rc = dr_fail(err, DR_NOT_FOUND, "there is no table %s in %s", id->name,
-                           ask(&x, dialects[x.sql.dialect].schema));
+    if (json_array_size(admin_comment(&x, id->name)) == 0 && dr_sql_ok(&x.sql)) {
+        dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s in %s", id->name,
+                    ask(&x, dialects[x.sql.dialect].schema));
     }
     const char *columns = ask(&x, dialects[x.sql.dialect].columns);
     const char *key = ask(&x, dialects[x.sql.dialect].key);
@@ -223,10 +223,10 @@ enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_shard_id *i
     }
     json_t *all = ask_about_indexes(&x, postgres_likeness_sql, is_shard ? "." : id->name, name);
     const char *closing = admin_closing(&x, name, id->name);
-    if (x.sql.rc == DR_OK) {
+    if (dr_sql_ok(&x.sql)) {
         x.sql.rc = dr_json_add(all, json_string(closing), err);
     }
-    if (x.sql.rc == DR_OK && is_shard &&
+    if (dr_sql_ok(&x.sql) && is_shard &&
         json_array_append_new(all, json_sprintf("COMMENT ON TABLE \"%s\" IS '%s'", name, stamp))) {
         x.sql.rc = dr_fail_text(err);
     }
@@ -239,9 +239,9 @@ static void check_link(struct admin_script *node, struct dr_store *front)
     struct admin_script x = admin_begin(front, NULL, node->sql.err);
     const char *server = "SELECT CONCAT_WS(' ', @@hostname, @@port, @@datadir) FROM DUAL";
     const char *own = admin_text(&x, "%s WHERE NOT @@global.spider_same_server_link", server);
-    if (x.sql.rc == DR_OK && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
-        x.sql.rc = dr_fail(x.sql.err, DR_REFUSED,
-                           "it is the front's own server; set spider_same_server_link = 1 there");
+    if (dr_sql_ok(&x.sql) && own[0] != '\0' && strcmp(own, admin_text(node, "%s", server)) == 0) {
+        dr_sql_fail(&x.sql, DR_REFUSED,
+                    "it is the front's own server; set spider_same_server_link = 1 there");
     }
     if (admin_end(&x) != DR_OK) {
         node->sql.rc = x.sql.rc;
@@ -313,7 +313,7 @@ static const char *as_written(struct admin_script *x, const json_t *obstacle, co
  * cannot change those. */
 static void exec_as_written(struct admin_script *x, const json_t *obstacle, const char *statement)
 {
-    if (x->sql.rc != DR_OK || *dr_json_get_string(obstacle, "charset") == '\0') {
+    if (!dr_sql_ok(&x->sql) || *dr_json_get_string(obstacle, "charset") == '\0') {
         dr_sql_exec(&x->sql, "%s", statement);
         return;
     }
@@ -325,9 +325,8 @@ static void exec_as_written(struct admin_script *x, const json_t *obstacle, cons
     dr_sql_exec(&x->sql, "%s", statement);
     dr_sql_exec(&end.sql, "SET character_set_client = @drover_charset, collation_connection = "
                           "@drover_collation");
-    if (admin_end(&end) != DR_OK && x->sql.rc == DR_OK) {
-        x->sql.rc =
-            dr_fail(x->sql.err, end.sql.rc, "the session's character set could not be restored");
+    if (admin_end(&end) != DR_OK && dr_sql_ok(&x->sql)) {
+        dr_sql_fail(&x->sql, end.sql.rc, "the session's character set could not be restored");
     }
 }
 
@@ -368,7 +367,7 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
 {
     struct admin_script x = admin_begin(s, id, err);
     const json_t *present = is_on ? find_obstacles(&x) : NULL;
-    for (size_t i = 0; x.sql.rc == DR_OK && i < json_array_size(obstacles); i++) {
+    for (size_t i = 0; dr_sql_ok(&x.sql) && i < json_array_size(obstacles); i++) {
         const json_t *one = json_array_get(obstacles, i);
         if (is_superseded(one, present)) {
             continue;
@@ -380,7 +379,7 @@ enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
             run_briefly(&x, one, "comment");
         }
         dr_sql_end(&x.sql);
-        if (is_on && x.sql.rc == DR_OK) {
+        if (is_on && dr_sql_ok(&x.sql)) {
             validate(&x, one);
         }
     }

@@ -41,13 +41,13 @@ enum dr_code dr_shard_definition_as(struct dr_store *s, const struct dr_shard_id
     DR_TRY(rc);
     struct admin_script x = admin_begin(s, id, err);
     (void)admin_keep(&x, definition);
-    for (size_t i = 0; x.sql.rc == DR_OK && i < json_array_size(definition); i++) {
+    for (size_t i = 0; dr_sql_ok(&x.sql) && i < json_array_size(definition); i++) {
         const char *renamed = rename_in(&x, admin_at(definition, i), name);
         if (json_array_set_new(definition, i, json_string_nocheck(renamed)) != 0) {
             x.sql.rc = dr_fail_text(err);
         }
     }
-    *out = x.sql.rc == DR_OK ? json_incref(definition) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(definition) : NULL;
     return admin_end(&x);
 }
 

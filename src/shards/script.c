@@ -22,7 +22,7 @@ struct admin_script admin_begin(struct dr_store *s, const struct dr_shard_id *id
 
 enum dr_code admin_end(struct admin_script *x)
 {
-    if (x->sql.rc != DR_OK) {
+    if (!dr_sql_ok(&x->sql)) {
         dr_sql_rollback(&x->sql);
     }
     dr_sql_script_fini(&x->sql);
@@ -107,7 +107,7 @@ json_t *admin_query(struct admin_script *x, const char *statement)
             (void)json_array_append_new(texts, json_string_nocheck(rows.at[i][column].text));
         }
     }
-    return x->sql.rc == DR_OK ? texts : NULL;
+    return dr_sql_ok(&x->sql) ? texts : NULL;
 }
 
 json_t *admin_comment(struct admin_script *x, const char *table)

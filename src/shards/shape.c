@@ -64,14 +64,14 @@ enum dr_code dr_shard_definition(struct dr_store *s, const struct dr_shard_id *i
             x.sql.rc = dr_fail_text(err);
         }
         if (json_array_extend(all, admin_query(&x, admin_with_settings(&x, *query))) != 0 &&
-            x.sql.rc == DR_OK) {
+            dr_sql_ok(&x.sql)) {
             x.sql.rc = dr_fail_text(err);
         }
     }
     if (json_array_size(all) == 0) {
         dr_sql_fail(&x.sql, DR_NOT_FOUND, "there is no table %s", id->name);
     }
-    *out = x.sql.rc == DR_OK ? json_incref(all) : NULL;
+    *out = dr_sql_ok(&x.sql) ? json_incref(all) : NULL;
     return admin_end(&x);
 }
 
@@ -79,7 +79,7 @@ char *dr_shard_own_columns(struct dr_store *s, const struct dr_shard_id *id, con
 {
     struct admin_script x = admin_begin(s, id, NULL);
     const char *text = admin_own_names(&x, columns);
-    char *copy = x.sql.rc == DR_OK ? dr_strdup(text) : NULL;
+    char *copy = dr_sql_ok(&x.sql) ? dr_strdup(text) : NULL;
     (void)admin_end(&x);
     return copy;
 }

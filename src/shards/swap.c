@@ -69,9 +69,8 @@ static void take_turn(struct admin_script *x)
     }
     const char *got =
         admin_text(x, "SELECT GET_LOCK('drover swap %s', %d)", x->id->owner, RENAME_WAIT_S);
-    if (x->sql.rc == DR_OK && strcmp(got, "1") != 0) {
-        x->sql.rc =
-            dr_fail(x->sql.err, DR_BUSY, "an earlier try is still switching %s", x->id->table);
+    if (dr_sql_ok(&x->sql) && strcmp(got, "1") != 0) {
+        dr_sql_fail(&x->sql, DR_BUSY, "an earlier try is still switching %s", x->id->table);
     }
     drop_sentries(x);
 }
@@ -126,8 +125,8 @@ enum dr_code dr_swap_is_plain(struct dr_store *s, const struct dr_shard_id *id, 
 static void check_turn(const struct exchange *e, struct admin_script *x)
 {
     take_turn(x);
-    if (is_plain(x) == e->swap->is_to_plain && x->sql.rc == DR_OK) {
-        x->sql.rc = dr_fail(x->sql.err, DR_BUSY, "an earlier try has switched %s", x->id->table);
+    if (is_plain(x) == e->swap->is_to_plain && dr_sql_ok(&x->sql)) {
+        dr_sql_fail(&x->sql, DR_BUSY, "an earlier try has switched %s", x->id->table);
     }
 }
 
@@ -137,13 +136,13 @@ static void drain(struct exchange *e)
         dr_wrap(e->lock.sql.err, "transactions that use %s did not end within %u ms",
                 e->swap->id.table, e->swap->id.lock_ms);
     }
-    if (e->lock.sql.rc == DR_OK) {
+    if (dr_sql_ok(&e->lock.sql)) {
         e->lock.sql.rc = dr_fault_pass("fleet.swap.locked", e->lock.sql.err);
     }
-    if (e->lock.sql.rc == DR_OK) {
+    if (dr_sql_ok(&e->lock.sql)) {
         e->lock.sql.rc = e->swap->drain(e->swap->arg, e->lock.sql.err);
     }
-    if (e->lock.sql.rc == DR_OK) {
+    if (dr_sql_ok(&e->lock.sql)) {
         e->lock.sql.rc = dr_fault_pass("fleet.swap.drained", e->lock.sql.err);
     }
 }
@@ -213,7 +212,7 @@ static bool roles_can_use_front(struct exchange *e)
     dr_sql_exec(&x->sql, "%s",
                 admin_fill(x, admin_replace(x, postgres_try_roles_sql, "{new}", e->coming)));
     dr_sql_rollback(&x->sql);
-    return x->sql.rc == DR_OK;
+    return dr_sql_ok(&x->sql);
 }
 
 static void swap_postgres(struct exchange *e)
@@ -284,13 +283,11 @@ static void lock_mariadb(struct exchange *e)
     if (e->swap->is_to_plain) { /* or Spider would lock the shards as well */
         dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1");
     }
-    for (dr_mono_ms until = dr_mono_now() + ms; x->sql.rc == DR_OK && dr_mono_now() < until;) {
+    for (dr_mono_ms until = dr_mono_now() + ms; dr_sql_ok(&x->sql) && dr_mono_now() < until;) {
         dr_sql_exec(&x->sql, "%s NOWAIT", lock);
-        if (x->sql.rc != DR_BUSY) {
+        if (!dr_sql_forgive(&x->sql, DR_BUSY)) {
             return;
         }
-        x->sql.rc = DR_OK;
-        dr_err_clear(x->sql.err);
         (void)dr_wait_ms(1, NULL, NULL);
     }
     dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000, ms % 1000,
@@ -337,7 +334,7 @@ static void wait_for_rename(struct admin_script *x, const struct renaming *r,
                             const char *connection)
 {
     while (
-        x->sql.rc == DR_OK &&
+        dr_sql_ok(&x->sql) &&
         json_array_size(admin_list(x,
                                    "SELECT 1 FROM information_schema.PROCESSLIST WHERE ID = %s AND "
                                    "STATE = 'Waiting for table metadata lock'",
@@ -365,7 +362,7 @@ static void rename_mariadb(struct exchange *e)
             "SET STATEMENT max_statement_time = %u.%03u FOR RENAME TABLE \"%s\" TO \"%s\"%s",
             ms / 1000, ms % 1000, name, e->leaving, second)};
     pthread_t thread;
-    if (x->sql.rc != DR_OK || pthread_create(&thread, NULL, rename_main, &r) != 0) {
+    if (!dr_sql_ok(&x->sql) || pthread_create(&thread, NULL, rename_main, &r) != 0) {
         e->lock.sql.rc = dr_fail(e->lock.sql.err, DR_BUSY, "the rename could not be started");
         return;
     }
@@ -375,7 +372,7 @@ static void rename_mariadb(struct exchange *e)
     dr_fault_mark("fleet.swap.renaming");
     release(&e->lock);
     (void)pthread_join(thread, NULL);
-    if (x->sql.rc == DR_OK) {
+    if (dr_sql_ok(&x->sql)) {
         e->lock.sql.rc = DR_OK;
     } else if (x->sql.rc == DR_EXISTS) { /* the sentry */
         x->sql.rc = DR_BUSY;
@@ -386,7 +383,7 @@ static void swap_mariadb(struct exchange *e)
 {
     dr_sql_keep_locks(&e->free.sql, true);
     check_turn(e, &e->free);
-    if (e->free.sql.rc != DR_OK) {
+    if (!dr_sql_ok(&e->free.sql)) {
         return;
     }
     if (e->leaving == NULL) {
@@ -398,7 +395,7 @@ static void swap_mariadb(struct exchange *e)
     lock_mariadb(e);
     drain(e);
     hand_over_counter(e);
-    if (e->lock.sql.rc == DR_OK) {
+    if (dr_sql_ok(&e->lock.sql)) {
         rename_mariadb(e);
     }
 }
@@ -422,8 +419,8 @@ enum dr_code dr_swap_run(const struct dr_swap *w, struct dr_err *err)
     }
     release(&e.lock);
     release(&e.free);
-    if (admin_end(&e.free) != DR_OK && e.lock.sql.rc == DR_OK) {
-        e.lock.sql.rc = dr_fail(err, e.free.sql.rc, "%s", free_err.msg);
+    if (admin_end(&e.free) != DR_OK && dr_sql_ok(&e.lock.sql)) {
+        dr_sql_fail(&e.lock.sql, e.free.sql.rc, "%s", free_err.msg);
     }
     return admin_end(&e.lock);
 }
@@ -434,7 +431,7 @@ enum dr_code dr_swap_copy_grants(const struct dr_swap *w, struct dr_err *err)
     shard.name = w->model_name;
     struct admin_script model = admin_begin(w->model, &shard, err);
     const json_t *grants = admin_grants(&model);
-    for (size_t i = 0; model.sql.rc == DR_OK && i < json_array_size(grants); i++) {
+    for (size_t i = 0; dr_sql_ok(&model.sql) && i < json_array_size(grants); i++) {
         struct admin_script x = admin_begin(w->store, &w->id, err);
         dr_sql_exec(&x.sql, "%s", admin_replace(&x, admin_at(grants, i), shard.name, w->id.table));
         if (dr_code_retry(admin_end(&x)) != DR_RETRY_NEVER) {

@@ -164,9 +164,7 @@ static void derive_child(struct sql_store_table *t, const struct dr_sql_foreign_
     DR_AUTO(str) struct dr_str quoted = {0};
     DR_AUTO(str) struct dr_str columns = {0};
     DR_AUTO(str) struct dr_str join = {0};
-    dr_sql_quote_name(&quoted, k->child_schema);
-    dr_str_addc(&quoted, '.');
-    dr_sql_quote_name(&quoted, k->child_table);
+    dr_sql_quote_table(&quoted, k->child_schema, k->child_table);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         dr_str_add(&columns, i == 0 ? "" : ", ");
         dr_sql_quote_name(&columns, k->child_column[i]);

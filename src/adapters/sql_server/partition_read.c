@@ -248,9 +248,8 @@ static bool read_some(struct reading *r)
         return false;
     }
     select_rows(p, from, r, take_row, r);
-    if (p->x.rc == DR_STOPPED && r->is_full) {
-        dr_err_clear(p->x.err);
-        p->x.rc = DR_OK;
+    if (r->is_full) {
+        dr_sql_forgive(&p->x, DR_STOPPED);
     }
     if (r->is_by_page ? pass_slots(r) : pass_rows(r)) {
         r->field[SOURCE]++;

@@ -86,13 +86,6 @@ void sql_store_add_equal(struct dr_sql_script *q, const struct sql_store_column 
     sql_store_add_compare(q, c, "=", v);
 }
 
-char *sql_store_quote(struct dr_arena *a, const char *name)
-{
-    DR_AUTO(str) struct dr_str text = {0};
-    dr_sql_quote_name(&text, name);
-    return dr_arena_strdup(a, dr_str_text(&text));
-}
-
 void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to)
 {
     *to = *from;

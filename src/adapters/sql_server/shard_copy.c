@@ -121,12 +121,12 @@ static enum dr_code pass_batch(struct batch *b, bool is_all_staged, uint64_t byt
     struct sql_shard_move *m = b->m;
     const char *into[DR_SHARD_TARGETS_MAX];
     bool staged[DR_SHARD_TARGETS_MAX] = {false};
-    DR_AUTO(str) struct dr_str select = {0};
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->source, err);
     DR_TRY(choose_places(b, is_all_staged, into, staged, err));
-    dr_str_addf(&select, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select,
-                m->source->is_pg ? "ONLY " : "", m->table.quoted,
-                m->source->is_pg ? "" : " FORCE INDEX (PRIMARY)", b->range, m->table.keys);
-    DR_TRY(sql_shard_pipe(m, select.data, m->table.columns, into, bytes_max, piped, err));
+    const char *select =
+        dr_sql_format(&x, "SELECT %s FROM %s%s%s%s ORDER BY %s", m->table.select, x.syntax->only,
+                      m->table.quoted, x.syntax->force_primary, b->range, m->table.keys);
+    DR_TRY(sql_shard_pipe(m, select, m->table.columns, into, bytes_max, piped, err));
     for (uint32_t i = 0; !piped->is_over && i < m->target_count; i++) {
         DR_TRY(staged[i] ? sql_shard_stage_apply(m, m->target[i], true, err) : DR_OK);
     }

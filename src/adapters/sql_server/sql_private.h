@@ -166,7 +166,6 @@ void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_colum
 void sql_store_add_equal(struct dr_sql_script *q, const struct sql_store_column *c,
                          const struct dr_value *v);
 struct dr_value sql_store_text(const char *text);
-char *sql_store_quote(struct dr_arena *a, const char *name);
 void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struct dr_value *to);
 
 /* ---- zone.c: the time zone and the moment of an expression ---- */

@@ -207,8 +207,3 @@ DR_MUST enum dr_code dr_policy_watch_publish(struct policy_watch *w,
                                              const struct dr_policy_runner_config *c,
                                              struct dr_err *err);
 void dr_policy_watch_fini(struct policy_watch *w);
-
-static inline void dr_auto_policy_set(struct dr_policy_set **p)
-{
-    dr_policy_set_destroy(*p);
-}

@@ -55,13 +55,13 @@ static bool begins_with(enum dr_dialect dialect, const char *old, const char *no
     }
     const bool is_open =
         dr_sql_token_is(dr_sql_scan_after(dialect, x), "select with values table") ||
-        (dr_sql_scan_find(dialect, old, "xor") != NULL);
+        dr_sql_scan_find(dialect, old, "xor") != NULL;
     do {
         x = dr_sql_scan_after(dialect, x);
         y = dr_sql_scan_after(dialect, y);
     } while (x.len > 0 && x.len == y.len && memcmp(x.at, y.at, x.len) == 0);
     return x.len == 0 && (y.len == 0 || (!is_open && dr_sql_token_is(y, "and") &&
-                                         !(dr_sql_scan_find(dialect, y.at, "or xor |") != NULL)));
+                                         dr_sql_scan_find(dialect, y.at, "or xor |") == NULL));
 }
 
 /* Without the semicolons at its end. */

@@ -119,9 +119,8 @@ static void add_column(const char *lead, const char *name, const char *const aro
 
 static void add_table(const struct target *t, struct dr_str *sql)
 {
-    dr_sql_quote_name(sql, dr_json_get_string(t->table, "database"));
-    dr_str_addc(sql, '.');
-    dr_sql_quote_name(sql, dr_json_get_string(t->table, "name"));
+    dr_sql_quote_table(sql, dr_json_get_string(t->table, "database"),
+                       dr_json_get_string(t->table, "name"));
 }
 
 static void add_values(struct verifier *v, const json_t *probe, struct dr_str *sql)

@@ -2,6 +2,7 @@
 /* Builds and sends the statements of a script. On the thread of the connection. */
 #include "sql/db/script.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -14,7 +15,7 @@ enum { BLOCK_BYTES = 4096, SETTING_BYTES = 320 };
 
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err)
 {
-    static const struct dr_sqldb_info none = {.dialect = DR_SQL_SQLITE, .schema = ""};
+    static const struct dr_sqldb_info none = {.schema = ""};
     const struct dr_sqldb_info *info = db == NULL ? &none : dr_sqldb_info(db);
     return (struct dr_sql_script){.db = db,
                                   .info = info,
@@ -31,6 +32,7 @@ void dr_sql_script_fini(struct dr_sql_script *x)
     dr_arena_destroy(x->owns_arena ? x->arena : NULL);
     dr_str_fini(&x->text);
     dr_free(x->param);
+    *x = (struct dr_sql_script){.rc = x->rc, .err = x->err};
 }
 
 /* ---- failures ---- */
@@ -164,6 +166,7 @@ static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct
     uint64_t *affected = row == NULL ? &x->count : NULL;
     const uint32_t count = (uint32_t)x->param_count;
     if (x->zone != NULL || x->must_not_sort) {
+        assert(setting.enter == NULL && !x->is_verbatim && x->syntax->set_zone != NULL);
         (void)snprintf(enter, sizeof enter, "%s = '%s'%s", x->syntax->set_zone,
                        x->zone == NULL ? x->syntax->utc : x->zone,
                        x->must_not_sort ? ";\nSET enable_sort = off" : "");
@@ -191,12 +194,15 @@ static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct
 enum dr_code dr_sql_send(struct dr_sql_script *x, dr_sqldb_row_fn row, void *arg)
 {
     struct dr_err err = {0}; /* `row` may write a failure of its own to x->err */
+    assert(!x->is_sending);
     if (x->prepare != NULL) {
         x->prepare(x, row != NULL);
     }
     x->count = 0;
     x->refusal.kind = DR_REFUSAL_NONE;
+    x->is_sending = true;
     const enum dr_code rc = dr_sql_ok(x) ? run(x, &(struct reading){x, row, arg}, &err) : DR_OK;
+    x->is_sending = false;
     if (rc != DR_OK && dr_sql_ok(x)) {
         dr_sql_fail(x, rc, "%s", err.msg);
         x->refusal = dr_sqldb_refusal(x->db);

@@ -21,7 +21,7 @@ struct dr_sql_script {
     enum dr_code rc;
     struct dr_err *err;     /* may be NULL */
     struct dr_arena *arena; /* of texts and rows */
-    bool owns_arena;
+    bool owns_arena, is_sending;
     uint64_t count;                  /* of the rows that the last statement has read or changed */
     struct dr_sqldb_refusal refusal; /* what in a row made it fail */
 
@@ -44,7 +44,7 @@ struct dr_sql_script {
 /* Without an arena, texts and rows last until dr_sql_script_fini. `db` may be NULL if the caller
  * fails the script at once. */
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err);
-void dr_sql_script_fini(struct dr_sql_script *x); /* accepts a zeroed one */
+void dr_sql_script_fini(struct dr_sql_script *x); /* keeps `rc`; accepts a zeroed one */
 
 static inline void dr_auto_script(struct dr_sql_script *x)
 {
@@ -81,7 +81,7 @@ void dr_sql_bind_int(struct dr_sql_script *x, int64_t number);
 void dr_sql_discard(struct dr_sql_script *x); /* the next statement */
 
 struct dr_sql_cell {
-    const char *text; /* also of an integer; NULL for NULL and for a float */
+    const char *text; /* also of a number; NULL for NULL */
     int64_t number;   /* as dr_sql_int */
     struct dr_value value;
 };
@@ -95,7 +95,8 @@ struct dr_sql_rows {
 
 /* These send x->text. Those with a format first append to it. Those with a code return x->rc. */
 
-/* Passes the rows to `row`, which may also fail the script. Without it, the statement has none. */
+/* Passes the rows to `row`, which may fail the script but must not run statements. Without `row`,
+ * the statement has no rows. */
 enum dr_code dr_sql_send(struct dr_sql_script *x, dr_sqldb_row_fn row, void *arg);
 enum dr_code dr_sql_exec(struct dr_sql_script *x, const char *fmt, ...) DR_PRINTF(2, 3);
 /* The same as if `is_verbatim` were set, for a statement that holds a definition. */

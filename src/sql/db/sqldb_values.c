@@ -76,6 +76,9 @@ char *dr_sql_text(struct dr_arena *a, const struct dr_value *v)
     if (v->type == DR_V_INT) {
         return dr_arena_printf(a, "%lld", (long long)v->i);
     }
+    if (v->type == DR_V_REAL) {
+        return dr_arena_printf(a, "%.17g", v->r);
+    }
     if (v->type != DR_V_TEXT && v->type != DR_V_BLOB) {
         return NULL;
     }

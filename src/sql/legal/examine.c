@@ -95,20 +95,17 @@ static enum dr_code record_condition(const struct examining *x, const struct dr_
     struct dr_sql_moment m = {
         .db = x->db, .from = t->quoted, .written = where != NULL ? where : DR_SQL_EVERY_ROW};
     DR_TRY(dr_sql_moment_fix(&m, x->arena, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = dr_json_set(hold, "zone", json_string(m.clock.zone), err)) != DR_OK ||
-        where == NULL) {
-        return rc;
+    DR_TRY(dr_json_set(hold, "zone", json_string(m.clock.zone), err));
+    if (where == NULL) {
+        return DR_OK;
     }
     const char *own = m.fixed;
     const char *moving = NULL;
-    if ((rc = dr_sql_qualify(&m, t, &own, x->arena, err)) != DR_OK ||
-        (rc = find_moving(x, &m, t, &moving, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(dr_sql_qualify(&m, t, &own, x->arena, err));
+    DR_TRY(find_moving(x, &m, t, &moving, err));
     const char *both =
         moving == NULL ? own : dr_arena_printf(x->arena, "(%s) OR (%s)", own, moving);
-    const char *held = both == NULL ? NULL : dr_sql_in_any_zone(t, both, m.clock.zone, x->arena);
+    const char *held = dr_sql_in_any_zone(t, both, m.clock.zone, x->arena);
     if (json_object_update_new(hold, json_pack("{s:s, s:s, s:s*}", "own", own, "held", held,
                                                "moving", moving == NULL ? NULL : both)) != 0) {
         return dr_fail_text(err);
@@ -338,18 +335,15 @@ static enum dr_code record_family(const struct examining *x, const struct dr_sql
 {
     json_t *names = json_array();
     DR_TRY(dr_json_set(hold, "archive_names", names, err));
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = record_rows(x, t, hold, err)) != DR_OK ||
-        (rc = add_former_names(x, json_object_get(hold, "archived"), hold, names, err)) != DR_OK) {
-        return rc;
-    }
+    DR_TRY(record_rows(x, t, hold, err));
+    DR_TRY(add_former_names(x, json_object_get(hold, "archived"), hold, names, err));
     if (!dr_json_get_flag(hold, "with_children")) {
         return warn_of_children(x, children, err);
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(children); i++) {
+    for (size_t i = 0; i < json_array_size(children); i++) {
         DR_TRY(record_child(x, hold, json_array_get(children, i), err));
     }
-    return rc == DR_OK ? dr_json_set(hold, "children", json_incref(children), err) : rc;
+    return dr_json_set(hold, "children", json_incref(children), err);
 }
 
 /* A table with a dot in its name wins over "schema.table". */
@@ -419,9 +413,8 @@ enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
                        schema == NULL ? "database with --database" : "table with --table");
     }
     const struct examining x = {db, dr_arena_create(HOLD_BLOCK_BYTES), out};
-    enum dr_code rc = x.arena == NULL ? dr_fail_nomem(err)
-                      : table == NULL ? examine_schema(&x, schema, selection, err)
-                                      : find_table(&x, schema, table, &t, err);
+    enum dr_code rc = table == NULL ? examine_schema(&x, schema, selection, err)
+                                    : find_table(&x, schema, table, &t, err);
     if (rc == DR_OK && t != NULL) {
         rc = examine_table(&x, t, selection, err);
     }

@@ -19,9 +19,7 @@ enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count,
 
 void hold_add_table(struct dr_str *sql, const char *schema, const char *table)
 {
-    dr_sql_quote_name(sql, schema);
-    dr_str_addc(sql, '.');
-    dr_sql_quote_name(sql, table);
+    dr_sql_quote_table(sql, schema, table);
 }
 
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)

@@ -157,11 +157,10 @@ static enum dr_code note_count(struct dr_sqldb *db, const json_t *watched, json_
     DR_TRY(count_place(db, place, how, &rows, err));
     const bool is_summed =
         how == COUNT_NOW && dr_json_get_flag(watched, "fires") && rows <= SUMMED_ROWS_MAX;
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || rows == 0 ||
-        (is_summed && (rc = count_place(db, place, SUM_VALUES, &sum, err)) != DR_OK)) {
-        return rc;
+    if (rows == 0) {
+        return DR_OK;
     }
+    DR_TRY(is_summed ? count_place(db, place, SUM_VALUES, &sum, err) : DR_OK);
     dr_json_push(counts, json_pack("{s:s, s:s, s:O, s:i, s:I, s:o*}", "name",
                                    dr_json_get_text(json_array_get(place, 0), "name"), "table",
                                    dr_json_get_text(watched, "table"), "place", place, "how",
@@ -280,16 +279,13 @@ static enum dr_code count_after(struct dr_sqldb *db, const json_t *counted, stru
     if (with_values) {
         DR_TRY(may_have_changed(db, json_object_get(counted, "place"), &with_values, err));
     }
-    enum dr_code rc = DR_OK;
-    if (rc != DR_OK || (rc = find_loss(db, counted, with_values, &is_lost, err)) != DR_OK ||
-        !is_lost) {
-        return rc;
+    DR_TRY(find_loss(db, counted, with_values, &is_lost, err));
+    if (!is_lost) {
+        return DR_OK;
     }
     if (dr_sqldb_in_transaction(db)) {
         dr_sqldb_rollback(db);
-        if ((rc = find_loss(db, counted, with_values, &is_lost, err)) != DR_OK) {
-            return rc;
-        }
+        DR_TRY(find_loss(db, counted, with_values, &is_lost, err));
         if (is_lost) {
             return dr_fail(err, DR_BUSY, "another session has changed the rows of legal hold %s",
                            name);

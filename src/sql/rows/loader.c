@@ -69,9 +69,7 @@ struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const cha
     if (k != NULL && k->call == r->loader->call) {
         return k;
     }
-    dr_sql_quote_name(&text, schema);
-    dr_str_addc(&text, '.');
-    dr_sql_quote_name(&text, name);
+    dr_sql_quote_table(&text, schema, name);
     const char *quoted = dr_sql_keep(&r->x, &text);
     /* Without the privilege to lock, a later statement fails and says which one is missing. */
     const bool is_locked = r->load != NULL && r->load->is_rehearsal; /* by its own DELETE */

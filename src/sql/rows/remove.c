@@ -108,9 +108,7 @@ static void check_referrers(struct sql_run *r, struct sql_list items)
             add_condition(r, items);
             const char *join = sql_rows_join(r, k, false, dr_sql_keep(&r->x, &r->x.text), items);
             dr_str_add(&r->x.text, "SELECT 1 FROM ");
-            dr_sql_quote_name(&r->x.text, k->child_schema);
-            dr_str_addc(&r->x.text, '.');
-            dr_sql_quote_name(&r->x.text, k->child_table);
+            dr_sql_quote_table(&r->x.text, k->child_schema, k->child_table);
             dr_str_addf(&r->x.text, " WHERE %s LIMIT 1", join);
             dr_sql_send(&r->x, count_row, r);
         }

@@ -38,9 +38,7 @@ static void add_parent_check(struct sql_run *r, const struct dr_sql_table *t, ui
     }
     dr_str_addf(sql, "NOT EXISTS (SELECT 1 FROM %s",
                 r->x.is_pg && !k->is_parent_partitioned ? "ONLY " : "");
-    dr_sql_quote_name(sql, k->parent_schema);
-    dr_str_addc(sql, '.');
-    dr_sql_quote_name(sql, k->parent_table);
+    dr_sql_quote_table(sql, k->parent_schema, k->parent_table);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         dr_str_add(sql, i == 0 ? " drover_other WHERE drover_other." : " AND drover_other.");
         dr_sql_quote_name(sql, k->parent_column[i]);

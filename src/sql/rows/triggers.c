@@ -183,7 +183,7 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     const enum dr_dialect dialect = x->run->x.dialect;
     p->is_read = true;
     x->effects->is_unclear |=
-        code[0] == '\0' || (dr_sql_scan_find(dialect, code, "execute plpy") != NULL);
+        code[0] == '\0' || dr_sql_scan_find(dialect, code, "execute plpy") != NULL;
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
     for (; *code != '\0'; code++) {

@@ -114,5 +114,5 @@ bool sql_table_forgive(struct sql_reading *r)
 
 const char *sql_table_text(struct sql_reading *r, const struct dr_value *v)
 {
-    return v->type == DR_V_INT ? NULL : dr_sql_text(r->x.arena, v);
+    return dr_value_has_bytes(v) ? dr_sql_text(r->x.arena, v) : NULL;
 }

@@ -23,9 +23,7 @@ static enum dr_code show_create(struct dr_sqldb *db, const char *schema, const c
 {
     DR_AUTO(str) struct dr_str sql = {0};
     dr_str_add(&sql, "SHOW CREATE TABLE ");
-    dr_sql_quote_name(&sql, schema);
-    dr_str_addc(&sql, '.');
-    dr_sql_quote_name(&sql, name);
+    dr_sql_quote_table(&sql, schema, name);
     return dr_sqldb_query(db, dr_str_text(&sql), NULL, 0, row, arg, err);
 }
 

@@ -224,10 +224,7 @@ bool family_verify_batch(struct family_run *r, struct dr_step_report *report)
     }
     if (!r->with_archive && family_ok(&r->db)) {
         r->db.x.rc = dr_archive_remove(&r->env->archive, NULL, &r->db.err);
-        if (r->db.x.rc == DR_REFUSED) { /* Object Lock; expiry removes the rest */
-            dr_err_clear(&r->db.err);
-            r->db.x.rc = DR_OK;
-        }
+        dr_sql_forgive(&r->db.x, DR_REFUSED); /* Object Lock; expiry removes the rest */
     }
     return true;
 }
