@@ -177,8 +177,7 @@ static int append_piece(const char *piece, size_t bytes, void *arg)
 
 static char *write_text(const json_t *j, size_t flags)
 {
-    struct dr_str s;
-    dr_str_init(&s);
+    struct dr_str s = {0};
     /* Through a callback, so that the text is not copied again. */
     if (json_dump_callback(j, append_piece, &s, JSON_COMPACT | JSON_ENCODE_ANY | flags) != 0) {
         dr_str_fini(&s);

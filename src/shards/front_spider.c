@@ -85,8 +85,7 @@ static const char *place_of(struct admin_script *x, struct admin_layout layout, 
  * shard, and two inserts would wait for each other on different nodes. */
 static const char *partitioning(struct admin_script *x, const char *key, struct admin_layout layout)
 {
-    struct dr_str out;
-    dr_str_init(&out);
+    struct dr_str out = {0};
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER ", " OWN_FILTERS "'",
@@ -160,8 +159,7 @@ static const char *front_columns(struct admin_script *x, const char *from, const
     /* The session's ANSI_QUOTES decides how SHOW CREATE TABLE quotes. */
     const char *quoted = dr_sql_format(&x->sql, "\"%.*s\"", (int)strlen(key) - 2, key + 1);
     const char *comma = "(";
-    struct dr_str out;
-    dr_str_init(&out);
+    struct dr_str out = {0};
     for (const char *at = strchr(from, '\n'); at != NULL && at < upto; at = strchr(at + 1, '\n')) {
         const char *line = line_after(x, at);
         const char *list = strstr(line, "\" (");

@@ -182,8 +182,7 @@ static const char *mariadb_likeness(struct admin_script *x, const char *name, co
     const char *of_shard = admin_fill(x, " \"{shard}_"); /* begins names of indexes */
     const char *of_table = dr_sql_format(&x->sql, " \"%s", admin_stem(x, "_"));
     const char *separator = "";
-    struct dr_str out;
-    dr_str_init(&out);
+    struct dr_str out = {0};
     dr_str_addf(&out, "CREATE TABLE \"%s\" (", name);
     for (; line != NULL && line[1] == ' '; line = strchr(line + 1, '\n')) {
         int bytes = (int)strcspn(line + 1, "\n");

@@ -49,8 +49,7 @@ void admin_put(struct admin_script *x, json_t *object, const char *key, json_t *
 const char *admin_replace(struct admin_script *x, const char *text, const char *what,
                           const char *with)
 {
-    struct dr_str out;
-    dr_str_init(&out);
+    struct dr_str out = {0};
     for (const char *at; (at = strstr(text, what)) != NULL; text = at + strlen(what)) {
         dr_str_addn(&out, text, (size_t)(at - text));
         dr_str_add(&out, with);

@@ -117,8 +117,7 @@ bool admin_writes_key(const struct admin_script *x, const char *statement, const
 const char *admin_own_names(struct admin_script *x, const char *columns)
 {
     const char *rest = admin_fill(x, columns);
-    struct dr_str out;
-    dr_str_init(&out);
+    struct dr_str out = {0};
     for (struct dr_sql_token t = first(x, rest); x->sql.is_pg && t.len > 0; t = after(x, t)) {
         const struct dr_sql_token name = after(x, t);
         if (dr_sql_token_is(t, "CONSTRAINT") &&

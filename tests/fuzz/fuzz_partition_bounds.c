@@ -2,16 +2,13 @@
 /* Any text as the list of a partition's bounds. Splitting loses nothing but blanks, and a literal
  * that holds the text is one item. */
 #include "adapters/sql_server/partition_private.h"
-#include "adapters/sql_server/shard_private.h"
 #include "fuzz/harness.h"
 
 static bool check_dialect(const struct fuzz_input *in, bool is_pg)
 {
-    static struct sql_store store;
-    struct dr_err err = {0};
-    struct dr_partition p = {.store = &store, .arena = in->arena, .err = &err};
+    struct dr_partition p = {
+        .x = {.arena = in->arena, .dialect = is_pg ? DR_SQL_POSTGRES : DR_SQL_MARIADB}};
     const char *rest = in->text;
-    store.is_pg = is_pg;
     for (const char **item = partition_split(&p, in->text); *item != NULL; item++) {
         must(*rest == ',' || (rest == in->text && *rest == '('));
         rest += 1 + strspn(rest + 1, " \n");
@@ -19,7 +16,7 @@ static bool check_dialect(const struct fuzz_input *in, bool is_pg)
         rest += strlen(*item);
     }
     must(rest == in->text || *rest == ')' || *rest == '\0');
-    const char *literal = sql_shard_literal(&store, in->arena, in->text);
+    const char *literal = dr_sql_literal(&p.x, in->text);
     const char **item =
         partition_split(&p, dr_arena_printf(in->arena, "(%s, f(%s, 1)) TO (2)", literal, literal));
     must_equal(item[0], literal);

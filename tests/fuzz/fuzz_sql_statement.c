@@ -31,7 +31,7 @@ static bool ends_with_semicolon(const char *sql)
 
 static unsigned ask_guards(enum dr_dialect dialect, const char *sql)
 {
-    const struct admin_script x = {.dialect = dialect};
+    const struct admin_script x = {.sql.dialect = dialect};
     return (admin_writes_key(&x, sql, "t", "id") ? 1U : 0) |
            (admin_replaces_table(&x, sql, true) ? 2U : 0) |
            (admin_altered_table(&x, sql, "t").len > 0 ? 4U : 0);

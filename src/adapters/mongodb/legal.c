@@ -404,8 +404,7 @@ static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struc
                            (int)strcspn(*word + 1, "\""), *word + 1);
         }
     }
-    DR_TRY(dr_json_set(selection, "filter", json_loads(fitted.filter_text, 0, NULL), err));
-    return DR_OK;
+    return dr_json_set(selection, "filter", json_loads(fitted.filter_text, 0, NULL), err);
 }
 
 /* An archive of a collection that is gone may be from before this one was renamed. */

@@ -112,8 +112,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
     DR_TRY(count_in(s, selection, resolved, &out->items, err));
-    DR_TRY(dr_json_set(selection, "kin", json_pack("[s]", resolved), err));
-    return DR_OK;
+    return dr_json_set(selection, "kin", json_pack("[s]", resolved), err);
 }
 
 static enum dr_code find(void *impl, const char *database, const char *collection,

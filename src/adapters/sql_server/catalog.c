@@ -60,7 +60,6 @@ static void derive_mariadb_column(struct dr_arena *a, const char *base, struct s
         strchr(c->type, '?') == NULL) {
         c->is_sortable = true;
         c->rank = dr_arena_printf(a, "FIELD(CAST(? AS BINARY), %s", details + 1);
-        return;
     }
 }
 

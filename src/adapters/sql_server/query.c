@@ -91,6 +91,5 @@ void sql_store_copy_value(struct dr_arena *a, const struct dr_value *from, struc
     *to = *from;
     if ((from->type == DR_V_TEXT || from->type == DR_V_BLOB) && from->len > 0) {
         to->data = dr_arena_memdup(a, from->data, from->len);
-        return;
     }
 }

@@ -199,8 +199,7 @@ static enum dr_code judge_target(const struct comparing *c, struct side *x, bool
 
 static struct dr_str print_key(const char *const *part, uint32_t count)
 {
-    struct dr_str text;
-    dr_str_init(&text);
+    struct dr_str text = {0};
     for (uint32_t i = 0; i < count; i++) {
         dr_str_addf(&text, "%s%s", i > 0 ? ", " : "(", part[i]);
     }

@@ -188,8 +188,7 @@ static enum dr_code write_string(struct keys_value *v, struct dr_str *held, stru
 enum dr_code keys_write_value(struct keys_value *v, struct dr_str *held, struct dr_str *out,
                               bool *has_more_out, struct dr_err *err)
 {
-    DR_TRY(v->kind == KEYS_STRING || v->kind == KEYS_DUMP
+    return v->kind == KEYS_STRING || v->kind == KEYS_DUMP
                ? write_string(v, held, out, has_more_out, err)
-               : write_collection(v, out, has_more_out, err));
-    return DR_OK;
+               : write_collection(v, out, has_more_out, err);
 }

@@ -134,8 +134,7 @@ enum dr_code dr_catalog_encode(const struct dr_catalog *c, char **text_out, size
 {
     *text_out = NULL;
     *bytes_out = 0;
-    struct dr_str s;
-    dr_str_init(&s);
+    struct dr_str s = {0};
     dr_str_add(&s, "{\"aliases\":[");
     for (uint32_t i = 0; i < c->aliases->count; i++) {
         dr_str_add(&s, i == 0 ? "[" : ",[");

@@ -244,8 +244,7 @@ static enum dr_code take_version(void *arg, const struct dr_value *value, uint32
 static enum dr_code note_winners(struct put *p, struct dr_err *err)
 {
     struct dr_value param[PUT_ROWS];
-    struct dr_str sql;
-    dr_str_init(&sql);
+    struct dr_str sql = {0};
     dr_str_addf(&sql, "SELECT id, version FROM %s WHERE id IN (", p->name);
     for (uint32_t i = 0; i < p->count; i++) {
         param[i] = blob_of(&p->key[i]);
@@ -258,13 +257,12 @@ static enum dr_code note_winners(struct put *p, struct dr_err *err)
 
 static enum dr_code send_put(struct put *p, struct dr_err *err)
 {
-    struct dr_str sql;
+    struct dr_str sql = {0};
     uint64_t affected = 0;
     uint64_t affected_if_all_won = p->count;
     if (p->count == 0) {
         return DR_OK;
     }
-    dr_str_init(&sql);
     dr_str_addf(&sql, "INSERT INTO %s%s(id, hash, version, seq, doc) VALUES", p->name,
                 p->dialect == DR_SQL_POSTGRES ? " AS t" : "");
     for (uint32_t i = 0; i < p->count; i++) {
@@ -380,8 +378,7 @@ static enum dr_code forget_some(struct dr_sqldb *db, const char *name, const str
                                 uint32_t count, struct dr_err *err)
 {
     struct dr_value param[FORGET_ROWS];
-    struct dr_str marks;
-    dr_str_init(&marks);
+    struct dr_str marks = {0};
     dr_str_add(&marks, " WHERE id IN (");
     for (uint32_t i = 0; i < count; i++) {
         param[i] = blob_of(&key[i]);

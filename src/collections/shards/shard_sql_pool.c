@@ -327,8 +327,7 @@ static void add_limits(struct sql_pool *p, const char *url)
 
 static char *show_url(const struct dr_sqldb_url *u)
 {
-    struct dr_str s;
-    dr_str_init(&s);
+    struct dr_str s = {0};
     dr_str_add(&s, u->dialect == DR_SQL_POSTGRES ? "postgres://" : "mysql://");
     if (u->host != NULL && strchr(u->host, ':') != NULL) {
         dr_str_addf(&s, "[%s]:%u", u->host, u->port);

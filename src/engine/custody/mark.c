@@ -229,9 +229,8 @@ enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, 
     if (is_own) {
         return DR_OK;
     }
-    enum dr_code rc = DR_OK;
-    if ((rc = dr_mark_load(&owner, &(struct dr_mark){0}, err)) == DR_OK &&
-        (rc = find_manifest(q, op, err)) == DR_OK) {
+    enum dr_code rc = dr_mark_load(&owner, &(struct dr_mark){0}, err);
+    if (rc == DR_OK && (rc = find_manifest(q, op, err)) == DR_OK) {
         return dr_fail(
             err, DR_REFUSED,
             "the archive of operation %" PRId64 " belongs to another installation, which "

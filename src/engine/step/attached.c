@@ -106,7 +106,7 @@ static enum dr_code clean_frame(struct dr_queue *q, struct dr_store *store,
     }
     range.collection = dr_document_attached_name(range.collection, frame->arena);
     DR_TRY(range.collection == NULL
-               ? dr_fail_nomem(err)
+               ? dr_fail(err, DR_CORRUPT, "attached items belong to a collection that has none")
                : dr_store_restore(store, &range, frame, &(struct dr_tally){0}, err));
     return dr_fail(err, DR_BUSY, "%s", awaits_undo);
 }

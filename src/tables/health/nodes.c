@@ -76,8 +76,7 @@ static enum dr_code ask_records(struct dr_store *s, json_t *said, struct dr_err 
     DR_TRY(dr_json_set(said, "records", json_incref(list), err));
     json_t *owners = NULL;
     DR_TRY(dr_shard_owners(s, &owners, err));
-    DR_TRY(dr_json_set(said, "owners", owners, err));
-    return DR_OK;
+    return dr_json_set(said, "owners", owners, err);
 }
 
 /* A table that is not there is reported by other means. */

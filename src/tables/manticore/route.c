@@ -118,8 +118,7 @@ static enum dr_code publish(const struct manticore_site *s, struct site_node *n,
 static enum dr_code publish_shards(const struct manticore_site *s, struct site_node *n,
                                    const char *name, struct dr_err *err)
 {
-    struct dr_str parts;
-    dr_str_init(&parts);
+    struct dr_str parts = {0};
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         add_part(&parts, s, n, shard);
     }
@@ -150,9 +149,8 @@ static struct site_name inner_wrapper(const struct manticore_site *s)
 static enum dr_code publish_read_only(const struct manticore_site *s, struct site_node *n,
                                       struct dr_err *err)
 {
-    struct dr_str part;
+    struct dr_str part = {0};
     DR_TRY(publish_shards(s, n, inner_wrapper(s).text, err));
-    dr_str_init(&part);
     dr_str_addf(&part, " agent='%s:%s'", site_binary(n), inner_wrapper(s).text);
     return publish(s, n, s->table.text, &part, err);
 }

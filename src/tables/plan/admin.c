@@ -346,7 +346,7 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
     const struct dr_table_job *job = plan->request->details;
     const json_t *tables = json_object_get(plan->extra, "tables");
     bool goes_down = job->what == DR_TABLE_NODE_DOWN;
-    struct dr_str about;
+    struct dr_str about = {0};
     enum dr_code rc = DR_OK;
     if (json_array_size(tables) == 0) {
         return dr_fail(err, DR_NOT_FOUND,
@@ -355,7 +355,6 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
     }
     plan->is_atomic = true;
     plan->give_up_s = job->give_up_s;
-    dr_str_init(&about);
     dr_str_addc(&about, '\n');
     for (size_t i = 0; rc == DR_OK && i < json_array_size(tables); i++) {
         struct table_plan_planner p;

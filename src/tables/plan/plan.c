@@ -266,9 +266,8 @@ static json_t *left_behind(struct table_plan_planner *p, uint32_t shard)
 
 static void describe(struct table_plan_planner *p)
 {
-    struct dr_str out;
+    struct dr_str out = {0};
     uint32_t shown = 0;
-    dr_str_init(&out);
     dr_str_addf(&out, "\n%s tables, %" PRIu32 " shards, rf %" PRIu32 "\n", p->engine,
                 p->to.shard_count, p->rf);
     if (p->new_names != NULL) {

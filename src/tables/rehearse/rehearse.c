@@ -472,8 +472,7 @@ static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err
     json_t *one = json_pack("{s:I, s:s, s:o, s:o}", "step", (json_int_t)step_id, "title",
                             count > 0 ? step->title : "", "missing", lines_without(then, now),
                             "left", lines_without(now, then));
-    DR_TRY(dr_json_add(t->out->differences, one, err));
-    return DR_OK;
+    return dr_json_add(t->out->differences, one, err);
 }
 
 static enum dr_code one_back(struct stage *t, bool *go_on, struct dr_err *why, struct dr_err *err)

@@ -36,12 +36,6 @@ static void end_step(void *impl)
     memset(r, 0, sizeof *r);
 }
 
-static void close_runner(void *impl)
-{
-    end_step(impl);
-    dr_free(impl);
-}
-
 static void begin_step(struct family_run *r, const struct dr_step_env *env, struct dr_lease *l)
 {
     struct family_db *db = &r->db;
@@ -154,7 +148,6 @@ const struct dr_runner dr_sql_family_runner = {
     .obeys_choice = true,
     .obeys_legal_holds = true,
     .open = open_runner,
-    .close = close_runner,
     .batch = run_batch,
     .end = end_step,
 };

@@ -195,8 +195,7 @@ static enum dr_code survey_table(struct dr_store *store, json_t *job, struct dr_
         return dr_fail(err, DR_REFUSED, "%s is not a table with a primary key",
                        dr_json_get_text(job, "table"));
     }
-    DR_TRY(dr_json_set(job, "moment", json_incref(moment), err));
-    return DR_OK;
+    return dr_json_set(job, "moment", json_incref(moment), err);
 }
 
 static void create_survey(struct dr_survey **out)
