@@ -169,7 +169,7 @@ enum dr_code dr_node_transfer(struct dr_node *n, uint64_t id, uint32_t timeout_m
 /* --- on the node's thread --- */
 
 /* End `r` with this outcome; the message is r->err's. */
-static void dr_ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
+static void ask_finish(struct dr_node *n, struct node_request *r, enum dr_code code)
 {
     const char *address = NULL;
     uint64_t id = dr_loop_leader(n, &address);
@@ -199,7 +199,7 @@ static void finish_with(struct dr_node *n, struct node_request *r, int raft_code
     if (code != DR_OK) {
         code = dr_fail(&r->err, code, "%s: %s", what, raft_strerror(raft_code));
     }
-    dr_ask_finish(n, r, code);
+    ask_finish(n, r, code);
 }
 
 /* Proposals that wait for their entry, in the order of the log. */
@@ -235,12 +235,12 @@ void dr_ask_applied(struct dr_node *n, uint64_t index, const struct entry_header
         if (r->index == index && h->nonce == n->nonce && h->token == r->token) {
             r->answer.result = *result;
             result->value = NULL;
-            dr_ask_finish(n, r, DR_OK);
+            ask_finish(n, r, DR_OK);
         } else {
             enum dr_code code = dr_fail(&r->err, DR_BUSY,
                                         "a new leader has dropped the entry before it was "
                                         "committed; propose it again");
-            dr_ask_finish(n, r, code);
+            ask_finish(n, r, code);
         }
     }
     json_decref(result->value); /* nobody waits here for it */
@@ -251,7 +251,7 @@ static void end_unknown(struct dr_node *n, struct node_request *r, const char *w
 {
     enum dr_code code =
         dr_fail(&r->err, DR_UNKNOWN, "%s; it may be committed, so check before repeating", why);
-    dr_ask_finish(n, r, code);
+    ask_finish(n, r, code);
 }
 
 void dr_ask_skipped(struct dr_node *n, uint64_t index)
@@ -280,7 +280,7 @@ void dr_ask_end_all(struct dr_node *n)
     while (r != NULL) {
         struct node_request *next = r->next;
         enum dr_code code = dr_fail(&r->err, DR_STOPPED, "this raft peer stops");
-        dr_ask_finish(n, r, code);
+        ask_finish(n, r, code);
         r = next;
     }
 }
@@ -362,7 +362,7 @@ static void on_transfer(struct raft_transfer *req)
     if (raft_state(&n->raft) == RAFT_LEADER || id == 0 || (r->id != 0 && id != r->id)) {
         code = dr_fail(&r->err, DR_BUSY, "leadership was not taken over within the election time");
     }
-    dr_ask_finish(n, r, code);
+    ask_finish(n, r, code);
 }
 
 static unsigned count_voters(const struct dr_node *n)
@@ -421,7 +421,7 @@ static bool is_change_needless(struct dr_node *n, struct node_request *r)
     } else if (!is_settled) {
         return false;
     }
-    dr_ask_finish(n, r, code);
+    ask_finish(n, r, code);
     return true;
 }
 
@@ -491,7 +491,7 @@ static bool is_refused(struct dr_node *n, struct node_request *r)
     if (code == DR_OK) {
         return false;
     }
-    dr_ask_finish(n, r, code);
+    ask_finish(n, r, code);
     return true;
 }
 

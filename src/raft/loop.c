@@ -108,7 +108,7 @@ uint64_t dr_loop_leader(struct dr_node *n, const char **address_out)
     return id;
 }
 
-static void dr_loop_publish(struct dr_node *n)
+static void loop_publish(struct dr_node *n)
 {
     const char *address = NULL;
     uint64_t leader = dr_loop_leader(n, &address);
@@ -267,7 +267,7 @@ static void on_prepare(uv_prepare_t *handle)
 {
     struct dr_node *n = handle->data;
     if (!n->is_closing) {
-        dr_loop_publish(n);
+        loop_publish(n);
     }
 }
 
@@ -460,7 +460,7 @@ static enum dr_code start_loop(struct dr_node *n, struct dr_err *err)
 {
     DR_TRY(dr_rejoin_prepare(n, err));
     DR_TRY(bring_up(n, err));
-    dr_loop_publish(n);
+    loop_publish(n);
     return DR_OK;
 }
 

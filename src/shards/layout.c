@@ -169,23 +169,18 @@ enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from,
                                       struct dr_cursor *cursor, struct dr_shard_compared *out,
                                       struct dr_err *err)
 {
-    struct comparison c = {
-        .from = from, .to = to, .span = {.after = *cursor, .arena = dr_arena_create(ARENA_BYTES)}};
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(ARENA_BYTES);
+    struct comparison c = {.from = from, .to = to, .span = {.after = *cursor, .arena = a}};
     *out = (struct dr_shard_compared){0};
-    enum dr_code rc = check_layouts(from, to, err);
-    for (uint32_t s = 0; rc == DR_OK && s < from->shard_count; s++) {
-        rc = ops_of(from)->narrow(place_of(from, s, 0), &c.span, rows_max, err);
+    DR_TRY(check_layouts(from, to, err));
+    for (uint32_t s = 0; s < from->shard_count; s++) {
+        DR_TRY(ops_of(from)->narrow(place_of(from, s, 0), &c.span, rows_max, err));
     }
-    if (rc == DR_OK) {
-        rc = compare_span(&c, out, err);
-    }
-    if (rc == DR_OK) {
-        out->is_end = c.span.upto.len == 0;
-        name_span(&c, out);
-    }
-    if (rc == DR_OK && !out->is_end && (!out->is_different || out->is_logged)) {
+    DR_TRY(compare_span(&c, out, err));
+    out->is_end = c.span.upto.len == 0;
+    name_span(&c, out);
+    if (!out->is_end && (!out->is_different || out->is_logged)) {
         *cursor = c.span.upto;
     }
-    dr_arena_destroy(c.span.arena);
-    return rc;
+    return DR_OK;
 }

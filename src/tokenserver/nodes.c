@@ -34,7 +34,7 @@ struct dr_purge_row *dr_purge_list_pop(struct dr_purge_list *l)
     return row;
 }
 
-static void dr_purge_list_clear(struct dr_purge_list *l)
+static void purge_list_clear(struct dr_purge_list *l)
 {
     struct dr_purge_row *row = NULL;
     while ((row = dr_purge_list_pop(l)) != NULL) {
@@ -133,8 +133,8 @@ void dr_purge_restart_walks(struct dr_tokenserver *t)
 static void reset_node(struct dr_purge_node *n)
 {
     assert(n->in_flight == 0);
-    dr_purge_list_clear(&n->fresh);
-    dr_purge_list_clear(&n->retries);
+    purge_list_clear(&n->fresh);
+    purge_list_clear(&n->retries);
     dr_purge_scan_fini(&n->scan);
     dr_breaker_forget_probe(&n->breaker);
     n->delayed = 0;

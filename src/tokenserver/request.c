@@ -18,7 +18,7 @@ enum {
     SUSPICIOUS_ANSWERS = 20, /* this many initial 404s suggest a wrong host or path */
 };
 
-static const char *dr_purge_reason_name(enum dr_purge_reason reason)
+static const char *purge_reason_name(enum dr_purge_reason reason)
 {
     switch (reason) {
     case DR_PURGE_HTTP_5XX:
@@ -77,7 +77,7 @@ void dr_purge_fail_row(struct dr_tokenserver *t, struct dr_purge_row *row)
     assert(t->begun > 0);
     t->begun--;
     t->result.failed++;
-    (void)snprintf(tags, sizeof tags, "reason:%s", dr_purge_reason_name(row->reason));
+    (void)snprintf(tags, sizeof tags, "reason:%s", purge_reason_name(row->reason));
     dr_statsd_count(t->statsd, "row_failure", 1, tags);
     dr_purge_defer(t, row);
     dr_free(row);
@@ -244,22 +244,21 @@ enum dr_code dr_purge_start_row(struct dr_tokenserver *t, struct dr_purge_row *r
     if (rc == DR_OK) {
         rc = send_request(t, row, &is_node, err);
     }
-    if (rc == DR_OK) {
-        row->tries++;
-        row->node->in_flight++;
-        note_flying(t, row);
-        dr_log(t->log, DR_LOG_DEBUG, "purging",
-               "uid=%" PRId64 " node=%s forced=%d action=purge_user", row->uid, row->node->url,
-               row->is_forced);
-        return DR_OK;
-    }
     if (rc == DR_INPUT) {
         fail_unsent(t, row, is_node, err);
         dr_err_clear(err);
         return DR_OK;
     }
-    dr_free(row);
-    return rc;
+    if (rc != DR_OK) {
+        dr_free(row);
+        return rc;
+    }
+    row->tries++;
+    row->node->in_flight++;
+    note_flying(t, row);
+    dr_log(t->log, DR_LOG_DEBUG, "purging", "uid=%" PRId64 " node=%s forced=%d action=purge_user",
+           row->uid, row->node->url, row->is_forced);
+    return DR_OK;
 }
 
 /* ---- answers ---- */
@@ -367,7 +366,7 @@ static void take_failure(struct dr_tokenserver *t, struct dr_purge_row *row,
     }
     dr_log(t->log, DR_LOG_WARN, "deletion failed",
            "uid=%" PRId64 " node=%s reason=%s status=%u try=%u answer=%s", row->uid, n->url,
-           dr_purge_reason_name(v->reason), a->status, row->tries, a->detail);
+           purge_reason_name(v->reason), a->status, row->tries, a->detail);
     note_node_failure(t, n, v, a, row->is_probe, now);
     if (!v->is_again || n->is_dead || row->tries >= t->tuning.tries_max ||
         a->retry_after_ms > t->tuning.pause_ms_max) {

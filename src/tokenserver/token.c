@@ -42,8 +42,8 @@ enum dr_code dr_token_mac(const void *key, size_t key_bytes, const void *data, s
 }
 
 /* HKDF-SHA256 (RFC 5869) with 32 bytes of output, which is one block of its expansion. */
-static enum dr_code dr_token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
-                                  const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
+static enum dr_code token_hkdf(const char *secret, const void *salt, size_t salt_bytes,
+                               const char *info, uint8_t out[DR_MAC_BYTES], struct dr_err *err)
 {
     uint8_t extracted[DR_MAC_BYTES] = {0};
     DR_AUTO(str) struct dr_str block = {0};
@@ -219,7 +219,7 @@ enum dr_code dr_token_signing_key(const char *master_secret, uint8_t out[DR_MAC_
                                   struct dr_err *err)
 {
     static const uint8_t zeros[DR_MAC_BYTES];
-    return dr_token_hkdf(master_secret, zeros, sizeof zeros, INFO_SIGNING, out, err);
+    return token_hkdf(master_secret, zeros, sizeof zeros, INFO_SIGNING, out, err);
 }
 
 static enum dr_code sign_payload(const char *master_secret, const char *payload, char **token_out,
@@ -250,7 +250,7 @@ static enum dr_code derive_secret(const char *master_secret, const char *salt, c
 {
     uint8_t derived[DR_MAC_BYTES] = {0};
     DR_AUTO(free) char *info = dr_asprintf("%s%s", INFO_DERIVE, token);
-    enum dr_code rc = dr_token_hkdf(master_secret, salt, strlen(salt), info, derived, err);
+    enum dr_code rc = token_hkdf(master_secret, salt, strlen(salt), info, derived, err);
     if (rc == DR_OK) {
         *out = dr_token_base64(derived, sizeof derived, true, true);
         rc = *out == NULL ? dr_fail_nomem(err) : DR_OK;

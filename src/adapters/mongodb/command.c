@@ -76,7 +76,7 @@ enum dr_code mongodb_run_command(struct mongodb_store *s, const char *database, 
     if (!mongodb_is_true(&reply, "ok") || bson_has_field(&reply, "writeErrors") ||
         bson_has_field(&reply, "writeConcernError")) {
         if (!is_done_already(name, &reply) && !is_place_gone(given, &reply)) {
-            DR_TRY(mongodb_fail(s, NULL, &reply, true, what, err));
+            return mongodb_fail(s, NULL, &reply, true, what, err);
         }
     }
     return DR_OK;

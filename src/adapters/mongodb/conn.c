@@ -34,14 +34,13 @@ static enum dr_code parse_uri(const char *text, const char *what, mongoc_uri_t *
                               struct dr_err *err)
 {
     bson_error_t e;
-    char *whole = NULL;
+    DR_AUTO(secret) char *whole = NULL;
     *out = NULL;
     DR_AUTO(secret) char *resolved = NULL;
     DR_TRY(dr_named_resolve(text, &resolved, err));
     const bool is_unclear = has_unclear_password(resolved != NULL ? resolved : text);
     DR_TRY(mongodb_url_add_password(resolved != NULL ? resolved : text, &whole, err));
     *out = is_unclear ? NULL : mongoc_uri_new_with_error(whole, &e);
-    dr_free(whole);
     if (*out == NULL) { /* the library's text may quote parts of the URI, so it is not shown */
         return dr_fail(err, DR_INPUT,
                        "mongodb: %s is not a valid URI; write "

@@ -162,7 +162,7 @@ static enum dr_code send_updates(struct mongodb_store *s, const struct place *p,
     }
     if (!is_ok || bson_has_field(&reply, "writeErrors") ||
         bson_has_field(&reply, "writeConcernError")) {
-        DR_TRY(mongodb_fail(s, &e, &reply, true, "write the status documents", err));
+        return mongodb_fail(s, &e, &reply, true, "write the status documents", err);
     }
     return DR_OK;
 }

@@ -59,7 +59,7 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
         }
         const struct redis_call *c = &l->call[at++];
         if (c->reply->type != REDIS_REPLY_INTEGER) {
-            DR_TRY(redis_fail_reply(c->to, c->reply, command, err));
+            return redis_fail_reply(c->to, c->reply, command, err);
         } else if (c->reply->integer == -2) {
             l->value[i].payload = NULL; /* gone in between */
         } else {
@@ -101,7 +101,7 @@ static enum dr_code read_dumps(struct redis_store *s, const char *node, const st
         l->value[i] =
             (struct redis_value){.expires_ms = -1, .payload = r->str, .payload_bytes = r->len};
         if (r->type != REDIS_REPLY_STRING && r->type != REDIS_REPLY_NIL) {
-            DR_TRY(redis_fail_reply(l->call[i].to, r, "DUMP", err));
+            return redis_fail_reply(l->call[i].to, r, "DUMP", err);
         }
     }
     return DR_OK;

@@ -76,7 +76,7 @@ static enum dr_code ask_info(const struct redis_store *s, struct redis_node *n,
     DR_AUTO(reply) redisReply *reply = NULL;
     DR_TRY(redis_ask(n, &reply, err, 1, words));
     if (reply->type != REDIS_REPLY_STRING) {
-        DR_TRY(redis_fail_reply(n, reply, "INFO", err));
+        return redis_fail_reply(n, reply, "INFO", err);
     } else {
         check_info(s, n, reply->str, out);
     }
@@ -101,7 +101,7 @@ static enum dr_code check_node(struct redis_store *s, struct redis_node *n, stru
     int64_t spent_ms = (dr_mono_us() - start) / 1000;
     DR_TRY(rc);
     if (reply->type == REDIS_REPLY_ERROR && !redis_is_unavailable(reply)) {
-        DR_TRY(redis_fail_reply(n, reply, "PING", err));
+        return redis_fail_reply(n, reply, "PING", err);
     } else if (limit_ms > 0 && spent_ms > limit_ms) {
         say(out, DR_BRAKE_LATENCY, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms,
             limit_ms);

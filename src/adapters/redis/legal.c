@@ -112,7 +112,7 @@ static enum dr_code scan_node(struct census *c, struct redis_node *n, const char
                          (const char *[]){"SCAN", cursor, "MATCH", pattern, "COUNT", "1000"}));
         if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
             r->element[0]->type != REDIS_REPLY_STRING) {
-            DR_TRY(redis_fail_reply(n, r, "SCAN", err));
+            return redis_fail_reply(n, r, "SCAN", err);
         } else {
             dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
             DR_TRY(take_page(c, n, r->element[1], err));

@@ -53,7 +53,7 @@ static enum dr_code read_page(struct redis_node *n, char cursor[PREFIX_BYTES], j
     DR_AUTO(reply) redisReply *r = NULL;
     DR_TRY(redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"}));
     if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL) {
-        DR_TRY(redis_fail_reply(n, r, "SCAN", err));
+        return redis_fail_reply(n, r, "SCAN", err);
     } else {
         dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
         *count += r->element[1]->elements;

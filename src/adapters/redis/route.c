@@ -81,7 +81,7 @@ static enum dr_code read_slots(struct redis_store *s, struct redis_node *n, stru
     DR_TRY(redis_node_connect(s, n, err));
     DR_TRY(redis_ask(n, &reply, err, 2, words));
     if (reply->type != REDIS_REPLY_ARRAY) {
-        DR_TRY(redis_fail_reply(n, reply, "CLUSTER SLOTS", err));
+        return redis_fail_reply(n, reply, "CLUSTER SLOTS", err);
     }
     owner = dr_calloc(REDIS_SLOTS, sizeof *owner);
     for (size_t i = 0; i < reply->elements; i++) {

@@ -40,7 +40,7 @@ static enum dr_code ask_key(struct redis_node *n, int argc, const char *const *w
     DR_TRY(redis_append(n, argc, argv, bytes, err));
     DR_TRY(redis_receive(n, true, out, err));
     if ((*out)->type == REDIS_REPLY_ERROR) {
-        DR_TRY(redis_fail_reply(n, *out, words[0], err));
+        return redis_fail_reply(n, *out, words[0], err);
     }
     return DR_OK;
 }

@@ -56,7 +56,7 @@ static enum dr_code read_size(struct redis_node *n, struct dr_chunk *chunk, stru
         chunk->rows = (uint64_t)reply->integer;
         chunk->is_rows_known = true;
     } else if (!redis_is_unknown_command(reply)) {
-        DR_TRY(redis_fail_reply(n, reply, "DBSIZE", err));
+        return redis_fail_reply(n, reply, "DBSIZE", err);
     }
     return DR_OK;
 }
@@ -69,7 +69,7 @@ static enum dr_code try_scan(struct redis_node *n, bool *has_scan, struct dr_err
     if (rc == DR_OK && redis_is_unavailable(reply)) {
         *has_scan = false;
     } else if (rc == DR_OK && reply->type == REDIS_REPLY_ERROR) {
-        DR_TRY(redis_fail_reply(n, reply, "SCAN", err));
+        return redis_fail_reply(n, reply, "SCAN", err);
     } else if (rc == DR_UNREACHABLE && n->lacks_info) {
         *has_scan = false; /* some proxies hang up on what they do not know */
         rc = DR_OK;

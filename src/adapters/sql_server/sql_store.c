@@ -114,19 +114,20 @@ static enum dr_code check_version(const struct dr_sqldb_info *info, struct dr_er
                          info->version, oldest);
 }
 
+static enum dr_code connect_store(struct sql_store *s, const char *url, struct dr_err *err)
+{
+    DR_TRY(read_options(s, url, err));
+    DR_TRY(dr_sqldb_open(url, &s->db, err));
+    s->info = dr_sqldb_info(s->db);
+    s->is_pg = s->info->dialect == DR_SQL_POSTGRES;
+    return check_version(s->info, err);
+}
+
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     struct sql_store *s = dr_calloc(1, sizeof *s);
     *impl_out = NULL;
-    enum dr_code rc = read_options(s, url, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_open(url, &s->db, err);
-    }
-    if (rc == DR_OK) {
-        s->info = dr_sqldb_info(s->db);
-        s->is_pg = s->info->dialect == DR_SQL_POSTGRES;
-        rc = check_version(s->info, err);
-    }
+    const enum dr_code rc = connect_store(s, url, err);
     if (rc != DR_OK) {
         close_store(s);
         return rc;

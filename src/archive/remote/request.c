@@ -51,9 +51,6 @@ const char *remote_bucket_url(const struct remote_bucket *b)
 
 enum dr_code remote_client(struct remote_bucket *b, struct dr_s3 **out, struct dr_err *err)
 {
-    if (b == NULL) {
-        return dr_fail_nomem(err);
-    }
     (void)pthread_mutex_lock(&mutex);
     enum dr_code rc = b->s3 == NULL ? dr_s3_create(b->url, &b->s3, err) : DR_OK;
     *out = b->s3;

@@ -178,8 +178,8 @@ static void add_float(struct dr_cell cell, struct dr_str *out)
 }
 
 /* Appends a value as JSON, on one line. */
-static void dr_cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
-                              struct dr_str *out)
+static void cells_add_json(struct dr_cells *c, uint32_t column, const struct dr_value *value,
+                           struct dr_str *out)
 {
     const enum dr_logical_type logical = c->table->shape.column[column].logical;
     const struct dr_cell cell = dr_cells_get(c, column, value);
@@ -231,7 +231,7 @@ static void list_names(struct dr_cells *c)
 void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, struct dr_str *out)
 {
     if (c->table->kind == DR_ARCHIVED_DOCUMENT) {
-        dr_cells_add_json(c, DOCUMENT_COLUMN, &value[DOCUMENT_COLUMN], out);
+        cells_add_json(c, DOCUMENT_COLUMN, &value[DOCUMENT_COLUMN], out);
         return;
     }
     if (c->names.len == 0) {
@@ -243,7 +243,7 @@ void dr_cells_add_row_json(struct dr_cells *c, const struct dr_value *value, str
         const size_t bytes = strlen(name);
         dr_append(out, name, bytes);
         name += bytes + 1;
-        dr_cells_add_json(c, i, &value[i], out);
+        cells_add_json(c, i, &value[i], out);
     }
     dr_append_char(out, '}');
 }
@@ -262,7 +262,7 @@ static json_t *value_tree(struct dr_cells *c, uint32_t column, const struct dr_v
 {
     DR_AUTO(str) struct dr_str text = {0};
     json_error_t error = {0};
-    dr_cells_add_json(c, column, value, &text);
+    cells_add_json(c, column, value, &text);
     const bool is_huge =
         text.len > TREE_BYTES_MAX && c->table->shape.column[column].logical == DR_LOGICAL_JSON;
     json_t *tree =

@@ -150,7 +150,7 @@ enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
     return search_bucket(out, url, known, err);
 }
 
-/* `path` is in the list's arena, or NULL on a failure. The list must have room. */
+/* `path` is in the list's arena. The list must have room. */
 static enum dr_code add_folder(struct dr_bare_archives *list, const char *path, int64_t op_id,
                                struct dr_err *err)
 {

@@ -9,7 +9,7 @@
 #include "collections/catalog/catalog_private.h"
 
 /* A new object with v, op; NULL if a text is not UTF-8. */
-static json_t *dr_entry_begin(const char *op)
+static json_t *entry_begin(const char *op)
 {
     return json_pack("{s:i, s:s}", "v", (int)DR_CATALOG_FORMAT_FIRST, "op", op);
 }
@@ -111,7 +111,7 @@ static enum dr_code keep_rest(json_t *metadata, const json_t *body, const char *
     return DR_OK;
 }
 
-/* Takes the reference of `metadata`, and omits it when it is empty. */
+/* Omits `metadata` when it is empty. */
 static enum dr_code set_metadata(json_t *entry, json_t *metadata, struct dr_err *err)
 {
     return json_object_size(metadata) == 0
@@ -190,7 +190,7 @@ enum dr_code dr_entry_delete_collection(const struct dr_catalog *c, const char *
     }
     DR_TRY(dr_collection_name_check(name, err));
     bool is_there = dr_catalog_position(c, name, &at);
-    DR_AUTO(json) json_t *entry = dr_entry_begin("delete_collection");
+    DR_AUTO(json) json_t *entry = entry_begin("delete_collection");
     DR_TRY(dr_json_set(entry, "name", json_string(name), err));
     if (is_there) {
         DR_TRY(dr_json_set(entry, "uuid", json_string(c->collection[at]->info.uuid), err));
@@ -290,7 +290,7 @@ enum dr_code dr_entry_aliases(const struct dr_catalog *c, const json_t *body, ch
                        DR_ALIAS_ACTIONS_MAX);
     }
     DR_AUTO(json) json_t *actions = json_array();
-    DR_AUTO(json) json_t *entry = dr_entry_begin("aliases");
+    DR_AUTO(json) json_t *entry = entry_begin("aliases");
     for (size_t i = 0; i < json_array_size(given); i++) {
         DR_TRY(add_action(c, actions, json_array_get(given, i), err));
     }

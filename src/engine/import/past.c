@@ -133,6 +133,13 @@ static enum dr_code take_request(struct custody_past *p, struct dr_request *r, s
     return put->tuning_json == NULL || put->summary_json == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+static enum dr_code parse_job(struct custody_past *p, json_t *job, json_t **whole_out,
+                              struct dr_request **out, struct dr_err *err)
+{
+    DR_TRY(custody_open_job(&p->place, job, whole_out, err));
+    return dr_request_parse(*whole_out, "job", out, err);
+}
+
 static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
 {
     json_t *job = json_object_get(p->manifest.facts, "job");
@@ -149,10 +156,7 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
         return dr_fail_text(err);
     }
     DR_AUTO(json) json_t *whole = NULL;
-    enum dr_code rc = custody_open_job(&p->place, job, &whole, err);
-    if (rc == DR_OK) {
-        rc = dr_request_parse(whole, "job", &request, err);
-    }
+    enum dr_code rc = parse_job(p, job, &whole, &request, err);
     if (rc == DR_OK) {
         rc = take_request(p, request, err);
     } else if (rc != DR_NOMEM) {

@@ -135,12 +135,12 @@ static enum dr_code undo_command(struct dr_step_run *run, struct dr_err *err)
     if (rc == DR_OK) {
         rc = dr_store_recreate(run->env->session.store, l->node, l->rollback_query, &how, err);
     }
-    if (rc == DR_OK) {
-        return dr_undo_save(undo, err);
+    if (rc != DR_OK) {
+        dr_undo_discard(undo);
+        l->mark.misfits = 0;
+        return rc;
     }
-    dr_undo_discard(undo);
-    l->mark.misfits = 0;
-    return rc;
+    return dr_undo_save(undo, err);
 }
 
 /* Commands are made so that repeating one is harmless ("already so" counts as done). */

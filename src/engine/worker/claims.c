@@ -78,6 +78,12 @@ static enum dr_code load_guards(struct pool *p, int64_t op_id, uint32_t term, st
     return DR_OK;
 }
 
+static enum dr_code get_ready(struct pool *p, int64_t op_id, uint32_t term, struct dr_err *why)
+{
+    DR_TRY(dr_claims_check_ability(p, op_id, why));
+    return load_guards(p, op_id, term, why);
+}
+
 /* After a temporary failure the next heartbeat lists the operation, and this is tried again. */
 static void admit(struct pool *p, int64_t op_id, uint32_t term)
 {
@@ -88,10 +94,7 @@ static void admit(struct pool *p, int64_t op_id, uint32_t term)
         return; /* by a worker from before the lease was lost */
     }
     dr_control_forget(p->control, op_id);
-    enum dr_code rc = dr_claims_check_ability(p, op_id, &why);
-    if (rc == DR_OK) {
-        rc = load_guards(p, op_id, term, &why);
-    }
+    const enum dr_code rc = get_ready(p, op_id, term, &why);
     if (rc == DR_OK) {
         dr_log(log, DR_LOG_INFO, "operation claimed", "op=%lld", (long long)op_id);
         dr_fault_mark("daemon.claimed");

@@ -297,8 +297,7 @@ static enum dr_code list_if_versioned(struct removal *r, struct dr_s3_listing li
         return asked;
     }
     listing.with_versions = true;
-    const enum dr_code rc =
-        r->arena == NULL ? dr_fail_nomem(err) : dr_s3_list(r->s3, &listing, visit, r, err);
+    const enum dr_code rc = dr_s3_list(r->s3, &listing, visit, r, err);
     const bool must_know = rc == DR_DENIED && listing.is_one_name && r->s3->has_version_ids;
     if (asked != DR_OK && !must_know && (rc == asked || rc == DR_UNSUPPORTED)) {
         /* A login that is rejected altogether has found out nothing. */

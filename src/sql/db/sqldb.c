@@ -522,12 +522,12 @@ enum dr_code dr_sqldb_begin(struct dr_sqldb *db, struct dr_err *err)
     if (rc == DR_OK) {
         rc = run_words(db, words_of(db)->begin, err);
     }
-    if (rc == DR_OK) {
-        db->tx = TX_OPEN;
-    } else {
+    if (rc != DR_OK) {
         disconnect(db); /* its state is unknown */
+        return rc;
     }
-    return rc;
+    db->tx = TX_OPEN;
+    return DR_OK;
 }
 
 enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)

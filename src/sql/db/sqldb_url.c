@@ -359,23 +359,16 @@ static enum dr_code set_option(struct reader *r, const char *name, char *value)
 
 static enum dr_code read_options(struct reader *r, struct dr_url_part rest)
 {
-    DR_AUTO(secret) char *name = NULL;
-    char *value = NULL;
-    enum dr_code rc = DR_OK;
-    for (r->position = 1; rc == DR_OK && rest.len > 0; r->position++) {
+    for (r->position = 1; rest.len > 0; r->position++) {
+        DR_AUTO(secret) char *name = NULL;
+        DR_AUTO(secret) char *value = NULL;
         struct dr_url_part option = dr_url_next(&rest, '&');
-        rc = dr_url_decode(dr_url_next(&option, '='), &name, r->err);
-        if (rc == DR_OK) {
-            rc = dr_url_decode(option, &value, r->err);
-        }
-        if (rc == DR_OK) {
-            rc = name == NULL || value == NULL ? fail_option(r, "has no value")
-                                               : set_option(r, name, value);
-        }
-        dr_text_wipe(value);
-        value = NULL;
+        DR_TRY(dr_url_decode(dr_url_next(&option, '='), &name, r->err));
+        DR_TRY(dr_url_decode(option, &value, r->err));
+        DR_TRY(name == NULL || value == NULL ? fail_option(r, "has no value")
+                                             : set_option(r, name, value));
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the address ---- */

@@ -223,11 +223,19 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
     return hold_is_rejection(x.rc) && x.rc != DR_DENIED ? DR_OK : x.rc;
 }
 
+static enum dr_code try_term(const struct reading *g, const json_t *hold, const char *term,
+                             struct dr_err *err)
+{
+    struct dr_str sql = {0};
+    dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted, term);
+    DR_TRY(hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err));
+    return check_sight(g, hold, err);
+}
+
 static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
                              struct dr_err *err)
 {
     const char *name = dr_json_get_text(hold, "name");
-    struct dr_str sql = {0};
     dr_str_add(&g->terms, g->terms.len > 0 ? " OR " : "");
     const size_t from = g->terms.len;
     if (!r->covers) {
@@ -241,12 +249,7 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     g->is_covered = true;
     g->is_named = g->is_named || r->is_named;
     if (rc == DR_OK) {
-        dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted,
-                    g->terms.data + from);
-        rc = hold_ask(g->db, NULL, &sql, NULL, &(uint64_t){0}, err);
-    }
-    if (rc == DR_OK) {
-        rc = check_sight(g, hold, err);
+        rc = try_term(g, hold, g->terms.data + from, err);
     }
     if (!hold_is_rejection(rc)) {
         return rc == DR_OK ? compare_paths(g, hold, err) : rc;

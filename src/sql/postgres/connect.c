@@ -281,6 +281,21 @@ static enum dr_code add_keywords(const char *text, struct dr_str *options, struc
     return DR_OK;
 }
 
+static enum dr_code complete(const char *url, struct dr_sqldb_url *u, struct target *t,
+                             struct dr_str *options, struct dr_err *err)
+{
+    enum dr_sql_tls tls = DR_SQL_TLS_OFF;
+    DR_TRY(dr_sqldb_url_read(url, u, err));
+    DR_TRY(resolve(u, t, err));
+    PQconninfoOption *mode = (PQconninfoOption *)find(t->filled, "sslmode");
+    if (u->tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
+        tls < u->tls) {
+        mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
+    }
+    add_filled(t, options);
+    return DR_OK;
+}
+
 enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err)
 {
     struct dr_sqldb_url u = {0};
@@ -288,19 +303,7 @@ enum dr_code postgres_complete(const char *url, struct dr_str *options, struct d
     if (dr_sqldb_url_is_keywords(url)) {
         return add_keywords(url, options, err);
     }
-    enum dr_code rc = dr_sqldb_url_read(url, &u, err);
-    if (rc == DR_OK) {
-        rc = resolve(&u, &t, err);
-    }
-    if (rc == DR_OK) {
-        enum dr_sql_tls tls = DR_SQL_TLS_OFF;
-        PQconninfoOption *mode = (PQconninfoOption *)find(t.filled, "sslmode");
-        if (u.tls >= DR_SQL_TLS_REQUIRE && mode->val != NULL && dr_sql_tls_parse(mode->val, &tls) &&
-            tls < u.tls) {
-            mode->val[0] = '\0'; /* as an option it would override the URL's ssl=true */
-        }
-        add_filled(&t, options);
-    }
+    const enum dr_code rc = complete(url, &u, &t, options, err);
     target_fini(&t);
     dr_sqldb_url_fini(&u);
     return rc;

@@ -173,31 +173,31 @@ static enum dr_code end_stream(struct stream *s, const char *why, struct dr_sqld
     return rc;
 }
 
+static enum dr_code run_stream(struct stream *s, void *const *target, const char *const *into,
+                               const struct dr_sqldb_pipe *pipe, struct dr_sqldb_piped *out,
+                               struct dr_err *err)
+{
+    const char *format = pipe->is_binary ? " (FORMAT binary)" : "";
+    for (uint32_t i = 0; i < s->target_count; i++) {
+        DR_AUTO(free)
+        char *in = dr_asprintf("COPY %s (%s) FROM STDIN%s", into[i], pipe->columns, format);
+        s->target[i] = target[i];
+        DR_TRY(begin_copy(s->target[i], in, PGRES_COPY_IN, err));
+        s->begun_count++;
+    }
+    DR_AUTO(free) char *select = dr_asprintf("COPY (%s) TO STDOUT%s", pipe->select, format);
+    DR_TRY(begin_copy(s->source, select, PGRES_COPY_OUT, err));
+    s->is_source_begun = true;
+    return pass_rows(s, pipe->bytes_max, out, err);
+}
+
 enum dr_code postgres_pipe(void *source, void *const *target, const char *const *into,
                            uint32_t target_count, const struct dr_sqldb_pipe *pipe,
                            struct dr_sqldb_piped *out, struct dr_err *err)
 {
     struct stream s = {.source = source, .lines = pipe->lines, .target_count = target_count};
-    DR_AUTO(str) struct dr_str text = {0};
-    const char *format = pipe->is_binary ? " (FORMAT binary)" : "";
-    enum dr_code rc = DR_OK;
     assert(target_count <= DR_SQLDB_PIPE_MAX);
-    for (uint32_t i = 0; rc == DR_OK && i < target_count; i++) {
-        s.target[i] = target[i];
-        dr_str_clear(&text);
-        dr_str_addf(&text, "COPY %s (%s) FROM STDIN%s", into[i], pipe->columns, format);
-        rc = begin_copy(s.target[i], dr_str_text(&text), PGRES_COPY_IN, err);
-        s.begun_count += rc == DR_OK;
-    }
-    if (rc == DR_OK) {
-        dr_str_clear(&text);
-        dr_str_addf(&text, "COPY (%s) TO STDOUT%s", pipe->select, format);
-        rc = begin_copy(s.source, dr_str_text(&text), PGRES_COPY_OUT, err);
-        s.is_source_begun = rc == DR_OK;
-    }
-    if (rc == DR_OK) {
-        rc = pass_rows(&s, pipe->bytes_max, out, err);
-    }
+    const enum dr_code rc = run_stream(&s, target, into, pipe, out, err);
     const char *why = rc != DR_OK || out->is_over ? "drover: given up" : NULL;
     enum dr_code ended = end_stream(&s, why, out, err);
     return rc == DR_OK ? ended : rc;

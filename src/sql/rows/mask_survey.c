@@ -335,11 +335,9 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct surveying x = {.db = db, .survey = s, .arena = a, .err = err};
-    enum dr_code rc = dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err);
-    if (rc == DR_OK) {
-        x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
-        rc = check_all(&x);
-    }
+    DR_TRY(dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err));
+    x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
+    enum dr_code rc = check_all(&x);
     if (rc == DR_OK) {
         rc = write_results(&x);
     }

@@ -345,31 +345,20 @@ static enum dr_code add_sql_table(struct dr_sqldb *db, const json_t *name, bool 
     DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     struct dr_table_size size = {.schema = json_string_value(json_array_get(name, 0)),
                                  .table = json_string_value(json_array_get(name, 1))};
-    json_t *columns = json_array(), *parents = json_array();
-    enum dr_code rc = dr_sql_table_read(db, size.schema, size.table, 0, &t, err);
-    if (rc == DR_OK && is_measured) {
-        rc = measure(db, t, &size, err);
-    }
-    if (rc == DR_OK && t->is_partitioned) {
-        rc = add_parents_of_partitions(db, t, &parents, err);
-    }
-    if (rc == DR_OK) {
-        add_parents(t, &parents);
-        rc = read_columns(db, t, is_measured, &columns, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_outline_add_table(tables,
-                                  json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O, s:O, s:O}",
-                                            "database", size.schema, "name", size.table, "rows",
-                                            (json_int_t)size.rows, "bytes", (json_int_t)size.bytes,
-                                            "key", names_of(t, t->key), "columns", columns,
-                                            "parents", parents, "is_view", json_array_get(name, 2),
-                                            "is_unfilled", json_array_get(name, 3)),
-                                  err);
-    }
-    json_decref(parents);
-    json_decref(columns);
-    return rc;
+    DR_AUTO(json) json_t *columns = json_array();
+    DR_AUTO(json) json_t *parents = json_array();
+    DR_TRY(dr_sql_table_read(db, size.schema, size.table, 0, &t, err));
+    DR_TRY(is_measured ? measure(db, t, &size, err) : DR_OK);
+    DR_TRY(t->is_partitioned ? add_parents_of_partitions(db, t, &parents, err) : DR_OK);
+    add_parents(t, &parents);
+    DR_TRY(read_columns(db, t, is_measured, &columns, err));
+    return dr_outline_add_table(
+        tables,
+        json_pack("{s:s, s:s, s:I, s:I, s:o, s:O, s:O, s:O, s:O}", "database", size.schema, "name",
+                  size.table, "rows", (json_int_t)size.rows, "bytes", (json_int_t)size.bytes, "key",
+                  names_of(t, t->key), "columns", columns, "parents", parents, "is_view",
+                  json_array_get(name, 2), "is_unfilled", json_array_get(name, 3)),
+        err);
 }
 
 static enum dr_code read_sql(const char *url, const char *database, bool is_measured,

@@ -56,7 +56,7 @@ void dr_table_stem(const char *table, uint32_t generation, char out[DR_TABLE_STE
 
 /* --- counting --- */
 
-static struct dr_table *dr_table_ref(const struct dr_table *t)
+static struct dr_table *table_ref(const struct dr_table *t)
 {
     struct dr_table *same = (struct dr_table *)t; /* only the counter is written */
     dr_refs_take(&same->refs);
@@ -132,13 +132,13 @@ void dr_table_set_change(const struct dr_table_set *set, const char *name, struc
     assert(set != NULL || (at == 0 && old_count == 0));
     made->refs = 1;
     for (uint32_t i = 0; set != NULL && i < at; i++) {
-        made->table[made->count++] = dr_table_ref(set->table[i]);
+        made->table[made->count++] = table_ref(set->table[i]);
     }
     if (put != NULL) {
         made->table[made->count++] = put;
     }
     for (uint32_t i = at + is_there; i < old_count; i++) {
-        made->table[made->count++] = dr_table_ref(set->table[i]);
+        made->table[made->count++] = table_ref(set->table[i]);
     }
     assert(made->count == count);
     *out = made;

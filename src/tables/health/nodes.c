@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "shards/admin.h"
 #include "tables/health/health_private.h"
 
@@ -150,7 +151,7 @@ static json_t *ask_node(const struct one_node *n)
     struct dr_err err = {0};
     struct dr_store *s = NULL;
     json_t *said = json_object();
-    DR_AUTO(free) char *url = NULL;
+    DR_AUTO(secret) char *url = NULL;
     enum dr_code rc = dr_shard_open(n->url, &s, &url, &err);
     if (rc == DR_OK && url != NULL) {
         (void)json_object_set_new(said, "hosts_changed", json_boolean(strcmp(url, n->url) != 0));

@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 
+#include "base/text.h"
 #include "engine/operation/show.h"
 #include "obs/log.h"
 #include "tables/manticore/copies.h"
@@ -173,7 +174,7 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
 static enum dr_code look_at(struct prober *p, const char *url, json_t *node, struct dr_err *err)
 {
     struct dr_store *s = NULL;
-    DR_AUTO(free) char *current = NULL;
+    DR_AUTO(secret) char *current = NULL;
     if (json_object_get(p->silent, url) != NULL) {
         return dr_fail(err, DR_UNREACHABLE, "%s", dr_json_get_string(p->silent, url));
     }
