@@ -20,7 +20,7 @@ struct change {
     const struct dr_batch *batch;
     struct dr_tally *tally;
     const struct sqlite_open_table *table;
-    struct dr_arena *arena;     /* for the whole call */
+    struct dr_sql_script sql;
     struct dr_arena *row_arena; /* reset for each row */
     struct sqlite_walk walk;    /* only planned when an item has no value */
     struct dr_value *id;
@@ -35,15 +35,15 @@ static enum dr_code init_change(struct change *c, void *impl, const struct dr_ra
                                 struct dr_err *err)
 {
     *c = (struct change){.store = impl, .range = r, .batch = batch, .tally = tally};
-    dr_str_init(&c->text);
-    c->arena = dr_arena_create(CHANGE_BLOCK_BYTES);
+    DR_TRY(sqlite_node_find(impl, r->node, &c->node, err));
+    c->sql = dr_sql_script(c->node->db, NULL, err);
     c->row_arena = dr_arena_create(CHANGE_BLOCK_BYTES);
-    return sqlite_node_find(impl, r->node, &c->node, err);
+    return DR_OK;
 }
 
-static void fini_change(struct change *c)
+static void dr_auto_change(struct change *c)
 {
-    dr_arena_destroy(c->arena);
+    dr_sql_script_fini(&c->sql);
     dr_arena_destroy(c->row_arena);
     dr_str_fini(&c->text);
     dr_str_fini(&c->archived);
@@ -56,9 +56,9 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
     DR_TRY(sqlite_table_name(c->store, c->range->collection, &name, err));
     DR_TRY(sqlite_table_usable(c->node, name, &c->table, err));
     const struct sqlite_open_table *t = c->table;
-    c->id = dr_arena_alloc(c->arena, t->id_count * sizeof *c->id);
-    c->value = dr_arena_alloc(c->arena, t->column_count * sizeof *c->value);
-    c->row = dr_arena_alloc(c->arena, (t->column_count + 2) * sizeof *c->row);
+    c->id = dr_arena_alloc(c->sql.arena, t->id_count * sizeof *c->id);
+    c->value = dr_arena_alloc(c->sql.arena, t->column_count * sizeof *c->value);
+    c->row = dr_arena_alloc(c->sql.arena, (t->column_count + 2) * sizeof *c->row);
     return DR_OK;
 }
 
@@ -79,8 +79,9 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
     }
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
-    return is_needed ? sqlite_walk_plan(c->store, c->node, c->table, &r, c->arena, &c->walk, err)
-                     : DR_OK;
+    return is_needed
+               ? sqlite_walk_plan(c->store, c->node, c->table, &r, c->sql.arena, &c->walk, err)
+               : DR_OK;
 }
 
 enum row_state { ROW_ABSENT, ROW_SAME, ROW_CHANGED };
@@ -93,8 +94,8 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
     if (c->text.len == item->value_len) {
         return memcmp(c->text.data, item->value, item->value_len) == 0;
     }
-    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
-        c->table->schema_text == NULL || /* A masked batch has further members. */
+    if (!sqlite_has_hidden_rowid(c->table) ||
+        c->batch->schema == NULL || /* A masked batch has further members. */
         strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
         dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
         found != count + 1) {
@@ -106,47 +107,59 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
            memcmp(c->archived.data, c->text.data, c->text.len) == 0;
 }
 
-/* Compare the row that has the item's identity (in c->id) with what was read. */
+/* Whether the row in c->id and c->value is selected. */
+static bool is_selected(struct change *c)
+{
+    bool is_first = false;
+    if (!sqlite_row_selected(&c->walk, c->range, c->value)) {
+        return false;
+    }
+    if (c->walk.where == NULL && c->table->legal.held == NULL) {
+        return true;
+    }
+    dr_str_addf(&c->sql.text, "SELECT 1 FROM %s", c->table->quoted);
+    sqlite_add_identity_where(&c->sql, c->table, c->id);
+    sqlite_add_where(&c->sql, &c->walk, &is_first);
+    DR_AUTO(statement) struct sqlite_statement row = sqlite_statement(c->node, &c->sql);
+    return sqlite_next(&row);
+}
+
+/* Compares the row that has the item's identity with what was read, and leaves the identity in
+ * c->id. */
 static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
                                 enum row_state *state_out, struct dr_err *err)
 {
-    bool is_found = false;
+    DR_TRY(sqlite_key_decode(c->table, item, c->id, err));
     dr_arena_reset(c->row_arena);
-    enum dr_code rc =
-        sqlite_row_fetch(c->node, c->table, c->id, c->row_arena, c->value, &is_found, err);
-    if (rc != DR_OK || !is_found) {
+    if (!sqlite_row_fetch(c->node, &c->sql, c->table, c->id, c->row_arena, c->value)) {
         *state_out = ROW_ABSENT;
-        return rc;
+    } else if (item->value == NULL) {
+        *state_out = is_selected(c) ? ROW_SAME : ROW_CHANGED;
+    } else {
+        dr_str_clear(&c->text);
+        sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
+        *state_out = is_same_row(c, item) ? ROW_SAME : ROW_CHANGED;
     }
-    if (item->value == NULL) {
-        bool is_selected = sqlite_row_selected(&c->walk, c->range, c->value);
-        if (is_selected && (c->walk.where != NULL || c->table->legal.held != NULL)) {
-            rc = sqlite_where_matches(c->node, &c->walk, c->id, &is_selected, err);
-        }
-        *state_out = is_selected ? ROW_SAME : ROW_CHANGED;
-        return rc;
-    }
-    dr_str_clear(&c->text);
-    sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
-    *state_out = is_same_row(c, item) ? ROW_SAME : ROW_CHANGED;
-    return DR_OK;
+    return c->sql.rc;
 }
 
 /* ---- erase ---- */
 
-static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err *err)
+static struct sqlite_statement prepare_delete(struct change *c)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < c->table->id_count; i++) {
-        rc = sqlite_bind(c->node, st, (int)i + 1, &c->id[i], err);
+    dr_str_addf(&c->sql.text, "DELETE FROM %s", c->table->quoted);
+    for (uint32_t i = 0; i < c->table->id_count; i++) {
+        dr_str_addf(&c->sql.text, "%s%s = ?", i == 0 ? " WHERE " : " AND ", c->table->id[i].sql);
     }
-    bool is_row = false;
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
-    }
-    (void)sqlite3_reset(st);
-    DR_TRY(rc);
-    bool is_gone = sqlite3_changes(c->node->sql.db) > 0;
+    return sqlite_statement(c->node, &c->sql);
+}
+
+/* Deletes the row in c->id. */
+static enum dr_code delete_one(struct change *c, const struct sqlite_statement *one,
+                               struct dr_err *err)
+{
+    DR_TRY(sqlite_run(one, c->id, c->table->id_count));
+    const bool is_gone = c->sql.count > 0;
     if (!is_gone && dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
         return dr_fail(err, DR_REFUSED,
                        "%s: a trigger kept a row from being deleted, so the batch was rolled back",
@@ -157,38 +170,25 @@ static enum dr_code delete_one(struct change *c, sqlite3_stmt *st, struct dr_err
     return DR_OK;
 }
 
-static enum dr_code prepare_delete(struct change *c, sqlite3_stmt **out, struct dr_err *err)
-{
-    struct sqlite_query q;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "DELETE FROM %s", c->table->quoted);
-    for (uint32_t i = 0; i < c->table->id_count; i++) {
-        dr_str_addf(&q.text, "%s%s = ?", i == 0 ? " WHERE " : " AND ", c->table->id[i].sql);
-    }
-    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
-    sqlite_query_fini(&q);
-    return rc;
-}
-
 /* Finds the items that are not referenced. *out stays NULL if no foreign key has to be checked. */
 static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
 {
     enum { VALUES_MAX = 10000 };
     struct dr_purge_spec spec;
-    DR_TRY(sqlite_spec_parse(c->range->spec, c->arena, &spec, err));
+    DR_TRY(sqlite_spec_parse(c->range->spec, c->sql.arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
-    sqlite_plan_references(&w, c->range->filter != NULL, c->arena);
+    sqlite_plan_references(&w, c->range->filter != NULL, c->sql.arena);
     if (w.references.none == NULL) {
         return DR_OK;
     }
     uint64_t each = VALUES_MAX / c->table->id_count;
-    struct dr_value *id = dr_arena_alloc(c->arena, VALUES_MAX * sizeof *id);
-    *out = dr_arena_alloc(c->arena, c->batch->count * sizeof **out);
+    struct dr_value *id = dr_arena_alloc(c->sql.arena, VALUES_MAX * sizeof *id);
+    *out = dr_arena_alloc(c->sql.arena, c->batch->count * sizeof **out);
     for (uint64_t i = 0; i < c->batch->count; i++) {
         uint64_t at = i % each;
         DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
         if (at + 1 == each || i + 1 == c->batch->count) {
-            DR_TRY(sqlite_find_unreferenced(c->node, &w, id, at + 1, *out + (i - at), err));
+            DR_TRY(sqlite_find_unreferenced(c->node, &c->sql, &w, id, at + 1, *out + (i - at)));
         }
     }
     return DR_OK;
@@ -196,46 +196,30 @@ static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_er
 
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
+    DR_AUTO(statement) struct sqlite_statement one = {0};
     bool *is_free = NULL;
-    enum dr_code rc = plan_selection(c, err);
     const bool is_mask = c->range->mask != NULL;
-    if (rc == DR_OK && !is_mask) {
-        rc = find_unreferenced(c, &is_free, err);
+    DR_TRY(plan_selection(c, err));
+    if (!is_mask) {
+        DR_TRY(find_unreferenced(c, &is_free, err));
+        one = prepare_delete(c);
+        DR_TRY(c->sql.rc);
     }
-    if (rc == DR_OK && !is_mask) {
-        rc = prepare_delete(c, &st, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        const struct dr_item *item = &c->batch->item[i];
+    for (uint64_t i = 0; i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
-        rc = sqlite_key_decode(c->table, item, c->id, err);
-        if (rc == DR_OK) {
-            rc = look_at_row(c, item, &state, err);
-        }
-        if (rc != DR_OK) {
-            break;
-        }
+        DR_TRY(look_at_row(c, &c->batch->item[i], &state, err));
         if (state == ROW_SAME && is_free != NULL && !is_free[i]) {
             state = ROW_CHANGED;
         }
         c->batch->item[i].has_stayed = state != ROW_SAME;
-        switch (state) {
-        case ROW_ABSENT:
-            c->tally->absent++;
-            break;
-        case ROW_CHANGED:
-            c->tally->changed++;
-            break;
-        case ROW_SAME:
+        c->tally->absent += state == ROW_ABSENT;
+        c->tally->changed += state == ROW_CHANGED;
+        if (state == ROW_SAME) {
             c->tally->erased += is_mask;
-            rc = is_mask ? DR_OK : delete_one(c, st, err);
-            break;
+            DR_TRY(is_mask ? DR_OK : delete_one(c, &one, err));
         }
     }
-    sqlite_done(st);
-    return rc == DR_OK && is_mask ? sqlite_mask_rows(c->store, c->node, c->range, c->batch, err)
-                                  : rc;
+    return is_mask ? sqlite_mask_rows(c->store, c->node, c->range, c->batch, err) : DR_OK;
 }
 
 static int order_rowids(const void *a, const void *b)
@@ -251,7 +235,7 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
                                 struct dr_err *err)
 {
     uint64_t count = c->batch->count;
-    int64_t *rowid = dr_arena_alloc(c->arena, count * sizeof *rowid);
+    int64_t *rowid = dr_arena_alloc(c->sql.arena, count * sizeof *rowid);
     bool is_sorted = true;
     *out = rowid;
     *is_unique_out = true;
@@ -269,53 +253,26 @@ static enum dr_code read_rowids(struct change *c, int64_t **out, bool *is_unique
     return DR_OK;
 }
 
-static enum dr_code prepare_between(struct change *c, const char *head, const char *tail,
-                                    sqlite3_stmt **out, struct dr_err *err)
-{
-    struct sqlite_query q;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "%s %s WHERE %s BETWEEN ? AND ?%s", head, c->table->quoted,
-                c->table->rowid, tail);
-    enum dr_code rc = sqlite_query_start(c->node, &q, out, err);
-    sqlite_query_fini(&q);
-    return rc;
-}
-
 /* Are the rows of [first, last] exactly as many as the batch has? Reads at most one more. */
-static enum dr_code is_whole_interval(struct change *c, int64_t first, int64_t last, bool *out,
-                                      struct dr_err *err)
+static bool is_whole_interval(struct change *c, int64_t first, int64_t last)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    *out = false;
-    enum dr_code rc =
-        prepare_between(c, "SELECT count(*) FROM (SELECT 1 FROM", " LIMIT ?)", &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_int64(st, 1, first);
-        (void)sqlite3_bind_int64(st, 2, last);
-        (void)sqlite3_bind_int64(st, 3, (int64_t)c->batch->count + 1);
-        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
-    }
-    if (rc == DR_OK && is_row) {
-        *out = (uint64_t)sqlite3_column_int64(st, 0) == c->batch->count;
-    }
-    sqlite_done(st);
-    return rc;
+    dr_sql_bind_int(&c->sql, first);
+    dr_sql_bind_int(&c->sql, last);
+    dr_sql_bind_int(&c->sql, (int64_t)c->batch->count + 1);
+    return dr_sql_count(&c->sql,
+                        "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s BETWEEN ? AND ? LIMIT ?)",
+                        c->table->quoted, c->table->rowid) == c->batch->count;
 }
 
-static enum dr_code delete_run(struct change *c, sqlite3_stmt *st, int64_t first, int64_t last,
-                               uint64_t rows, struct dr_err *err)
+static enum dr_code delete_run(struct change *c, const struct sqlite_statement *run,
+                               const int64_t *rowid, uint64_t rows)
 {
-    bool is_row = false;
-    (void)sqlite3_bind_int64(st, 1, first);
-    (void)sqlite3_bind_int64(st, 2, last);
-    enum dr_code rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
-    (void)sqlite3_reset(st);
-    DR_TRY(rc);
-    uint64_t gone = (uint64_t)sqlite3_changes(c->node->sql.db);
-    assert(gone <= rows);
-    c->tally->erased += gone;
-    c->tally->absent += rows - gone;
+    const struct dr_value ends[] = {{.type = DR_V_INT, .i = rowid[0]},
+                                    {.type = DR_V_INT, .i = rowid[rows - 1]}};
+    DR_TRY(sqlite_run(run, ends, 2));
+    assert(c->sql.count <= rows);
+    c->tally->erased += c->sql.count;
+    c->tally->absent += rows - c->sql.count;
     return DR_OK;
 }
 
@@ -326,41 +283,32 @@ static enum dr_code erase_rowids(struct change *c, struct dr_err *err)
 {
     int64_t *rowid = NULL;
     bool is_unique = false;
-    bool is_whole = false;
     uint64_t count = c->batch->count;
-    sqlite3_stmt *one = NULL;
-    sqlite3_stmt *run = NULL;
-    enum dr_code rc = read_rowids(c, &rowid, &is_unique, err);
-    if (rc == DR_OK && !is_unique) {
+    DR_TRY(read_rowids(c, &rowid, &is_unique, err));
+    if (!is_unique) {
         return erase_carefully(c, err); /* which tells the items apart */
     }
-    if (rc == DR_OK) {
-        rc = is_whole_interval(c, rowid[0], rowid[count - 1], &is_whole, err);
-    }
-    if (rc == DR_OK) {
-        rc = prepare_between(c, "DELETE FROM", "", &run, err);
-    }
-    if (rc == DR_OK) {
-        rc = prepare_delete(c, &one, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < count;) {
+    const bool is_whole = is_whole_interval(c, rowid[0], rowid[count - 1]);
+    dr_str_addf(&c->sql.text, "DELETE FROM %s WHERE %s BETWEEN ? AND ?", c->table->quoted,
+                c->table->rowid);
+    DR_AUTO(statement) struct sqlite_statement run = sqlite_statement(c->node, &c->sql);
+    DR_AUTO(statement) struct sqlite_statement one = prepare_delete(c);
+    for (uint64_t i = 0; i < count;) {
         uint64_t upto = i + 1;
         while (upto < count &&
                (is_whole || (rowid[upto - 1] != INT64_MAX && rowid[upto] == rowid[upto - 1] + 1))) {
             upto++;
         }
         if (upto - i >= RUN_ROWS_MIN) {
-            rc = delete_run(c, run, rowid[i], rowid[upto - 1], upto - i, err);
+            DR_TRY(delete_run(c, &run, rowid + i, upto - i));
             i = upto;
         } else {
             c->id[0] = (struct dr_value){.type = DR_V_INT, .i = rowid[i]};
-            rc = delete_one(c, one, err);
+            DR_TRY(delete_one(c, &one, err));
             i++;
         }
     }
-    sqlite_done(one);
-    sqlite_done(run);
-    return rc;
+    return c->sql.rc;
 }
 
 static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
@@ -375,18 +323,13 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
     if (!c->table->is_without_rowid) {
         return erase_rowids(c, err);
     }
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = prepare_delete(c, &st, err);
-    for (uint64_t i = 0; rc == DR_OK && i < c->batch->count; i++) {
-        const uint64_t erased = c->tally->erased;
-        rc = sqlite_key_decode(c->table, &c->batch->item[i], c->id, err);
-        if (rc == DR_OK) {
-            rc = delete_one(c, st, err);
-        }
-        c->batch->item[i].has_stayed = c->tally->erased == erased;
+    DR_AUTO(statement) struct sqlite_statement one = prepare_delete(c);
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], c->id, err));
+        DR_TRY(delete_one(c, &one, err));
+        c->batch->item[i].has_stayed = c->sql.count == 0;
     }
-    sqlite_done(st);
-    return rc;
+    return c->sql.rc;
 }
 
 static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
@@ -425,63 +368,35 @@ static enum dr_code run_erase(struct change *c, struct dr_err *err)
     return dr_fault_pass("store.sqlite.erase.deleted", err);
 }
 
-/* Commits if `rc` is DR_OK, and rolls back otherwise. */
-static enum dr_code end_change(struct change *c, enum dr_code rc, const char *committed,
-                               struct dr_err *err)
-{
-    if (rc == DR_OK) {
-        rc = sqlite_commit(c->node, err);
-        if (rc == DR_OK && dr_fault_pass(committed, err) != DR_OK) {
-            rc = dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost",
-                         c->node->name);
-        }
-    } else {
-        dr_sqlite_rollback(&c->node->sql);
-    }
-    if (rc != DR_OK) {
-        *c->tally = (struct dr_tally){0};
-    }
-    return rc;
-}
-
 enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    struct change c;
+    DR_AUTO(change) struct change c = {0};
     *tally = (struct dr_tally){0};
-    enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    tally->changed = rc == DR_OK && r->may_commit != NULL ? batch->count : 0;
-    if (rc != DR_OK || tally->changed == batch->count) {
-        goto out;
+    DR_TRY(init_change(&c, impl, r, batch, tally, err));
+    tally->changed = r->may_commit != NULL ? batch->count : 0;
+    if (tally->changed == batch->count) {
+        return DR_OK;
     }
-    rc = sqlite_begin_write(c.node, err);
-    if (rc == DR_OK) {
-        rc = run_erase(&c, err);
-        dr_sqldb_set_watch(c.node->db, NULL, NULL);
-        rc = end_change(&c, rc, "store.sqlite.erase.committed", err);
+    DR_TRY(sqlite_begin_write(c.node, err));
+    enum dr_code rc = run_erase(&c, err);
+    dr_sqldb_set_watch(c.node->db, NULL, NULL);
+    rc = sqlite_end_write(c.node, rc, "store.sqlite.erase.committed", err);
+    if (rc != DR_OK) {
+        *tally = (struct dr_tally){0};
     }
-out:
-    fini_change(&c);
     return rc;
 }
 
 enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,
                                          const struct dr_batch *batch, struct dr_err *err)
 {
-    struct change c;
+    DR_AUTO(change) struct change c = {0};
     struct dr_tally unused = {0};
-    enum dr_code rc = init_change(&c, s, r, batch, &unused, err);
-    if (rc == DR_OK) {
-        rc = load_change(&c, err);
-    }
-    if (rc == DR_OK) {
-        rc = refuse_triggers(&c, err);
-    }
-    if (rc == DR_OK) {
-        rc = erase_carefully(&c, err);
-    }
-    fini_change(&c);
-    return rc;
+    DR_TRY(init_change(&c, s, r, batch, &unused, err));
+    DR_TRY(load_change(&c, err));
+    DR_TRY(refuse_triggers(&c, err));
+    return erase_carefully(&c, err);
 }
 
 /* ---- probe ---- */
@@ -492,7 +407,6 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
     DR_TRY(plan_selection(c, err));
     for (uint64_t i = 0; i < c->batch->count; i++) {
         enum row_state state = ROW_ABSENT;
-        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], c->id, err));
         DR_TRY(look_at_row(c, &c->batch->item[i], &state, err));
         c->batch->item[i].has_stayed = state != ROW_ABSENT;
         c->tally->same += state == ROW_SAME;
@@ -505,18 +419,13 @@ static enum dr_code run_probe(struct change *c, struct dr_err *err)
 enum dr_code sqlite_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err)
 {
-    struct change c;
+    DR_AUTO(change) struct change c = {0};
     *tally = (struct dr_tally){0};
-    enum dr_code rc = init_change(&c, impl, r, batch, tally, err);
-    if (rc == DR_OK) {
-        rc = sqlite_begin_read(c.node, err);
-    }
-    if (rc == DR_OK) {
-        bool has_values = batch->count > 0 && batch->item[0].value != NULL;
-        rc =
-            has_values ? sqlite_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
-        sqlite_end_read(c.node);
-    }
-    fini_change(&c);
+    DR_TRY(init_change(&c, impl, r, batch, tally, err));
+    DR_TRY(sqlite_begin_read(c.node, err));
+    const bool has_values = batch->count > 0 && batch->item[0].value != NULL;
+    const enum dr_code rc =
+        has_values ? sqlite_probe_rows(impl, c.node, r, batch, tally, err) : run_probe(&c, err);
+    sqlite_end_read(c.node);
     return rc;
 }

@@ -7,73 +7,44 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/fault.h"
 
-/* Runs and frees a text of sqlite3_mprintf, whose %w escapes a name. */
-static enum dr_code run_text(struct sqlite_node *n, char *text, struct dr_err *err)
+/* Fails with DR_CONFLICT if the name is that of another type of object, or belongs to another table
+ * than `on`. */
+static bool exists(struct dr_sql_script *x, const char *type, const char *name, const char *on)
 {
-    enum dr_code rc = text == NULL ? dr_fail_nomem(err) : dr_sqlite_exec(&n->sql, text, err);
-    sqlite3_free(text);
-    return rc;
-}
-
-/* DR_CONFLICT if the name belongs to another type of object, or to another table than `on`. */
-static enum dr_code look_up(struct sqlite_node *n, const char *type, const char *name,
-                            const char *on, bool *is_there_out, struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqlite_prepare(n,
-                                     "SELECT type, tbl_name FROM sqlite_master "
-                                     "WHERE name = ? COLLATE NOCASE AND type <> 'trigger'",
-                                     &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, name, -1, SQLITE_STATIC);
-        rc = dr_sqlite_step(&n->sql, st, is_there_out, err);
+    dr_sql_bind_text(x, name);
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, "SELECT type, tbl_name FROM sqlite_master "
+                        "WHERE name = ? COLLATE NOCASE AND type <> 'trigger'");
+    const char *its_type = dr_sql_cell(&rows, 0, 0);
+    const char *its_table = dr_sql_cell(&rows, 0, 1);
+    if (rows.count > 0 && strcmp(its_type, type) != 0) {
+        dr_sql_fail(x, DR_CONFLICT, "\"%s\" is a %s, not a %s", name, its_type, type);
+    } else if (rows.count > 0 && on != NULL && sqlite3_stricmp(its_table, on) != 0) {
+        dr_sql_fail(x, DR_CONFLICT, "an index \"%s\" exists already, on table \"%s\"", name,
+                    its_table);
     }
-    if (rc == DR_OK && *is_there_out) {
-        if (strcmp(dr_sqlite_text(st, 0), type) != 0) {
-            rc = dr_fail(err, DR_CONFLICT, "\"%s\" is a %s, not a %s", name, dr_sqlite_text(st, 0),
-                         type);
-        } else if (on != NULL && sqlite3_stricmp(dr_sqlite_text(st, 1), on) != 0) {
-            rc = dr_fail(err, DR_CONFLICT, "an index \"%s\" exists already, on table \"%s\"", name,
-                         dr_sqlite_text(st, 1));
-        }
-    }
-    sqlite_done(st);
-    return rc;
+    return rows.count > 0;
 }
 
-static enum dr_code check_empty(struct sqlite_node *n, const char *table, struct dr_err *err)
+static enum dr_code rename_table(struct dr_sql_script *x, const struct dr_store_command *c,
+                                 bool has_old)
 {
-    int64_t has_row = 0;
-    char *text = sqlite3_mprintf("SELECT EXISTS(SELECT 1 FROM \"%w\")", table);
-    enum dr_code rc =
-        text == NULL ? dr_fail_nomem(err) : dr_sqlite_int(&n->sql, text, 0, &has_row, err);
-    sqlite3_free(text);
-    return rc == DR_OK && has_row != 0
-               ? dr_fail(err, DR_REFUSED,
-                         "table %s still has rows; erase them first, so that they can be restored",
-                         table)
-               : rc;
-}
-
-static enum dr_code rename_table(struct sqlite_node *n, const struct dr_store_command *c,
-                                 bool has_old, struct dr_err *err)
-{
-    bool has_new = false;
-    DR_TRY(look_up(n, "table", c->to, NULL, &has_new, err));
+    const bool has_new = exists(x, "table", c->to, NULL);
+    DR_TRY(x->rc);
     if (!has_old && has_new) {
         return DR_OK;
     }
     if (!has_old) {
-        return dr_fail(err, DR_NOT_FOUND, "there is no table \"%s\"", c->table);
+        return dr_sql_fail(x, DR_NOT_FOUND, "there is no table \"%s\"", c->table);
     }
     if (has_new) {
-        return dr_fail(
-            err, DR_CONFLICT,
+        return dr_sql_fail(
+            x, DR_CONFLICT,
             "\"%s\" cannot be renamed, a table \"%s\" exists; rename or drop that one first",
             c->table, c->to);
     }
-    return run_text(n, sqlite3_mprintf("ALTER TABLE \"%w\" RENAME TO \"%w\"", c->table, c->to),
-                    err);
+    return dr_sql_exec(x, "ALTER TABLE %s RENAME TO %s", dr_sql_name(x, c->table),
+                       dr_sql_name(x, c->to));
 }
 
 static bool is_about_index(const struct dr_store_command *c)
@@ -108,31 +79,48 @@ static enum dr_code check_allowed(const struct sqlite_store *s, const struct dr_
 static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command *c,
                             struct dr_err *err)
 {
-    bool is_there = false;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
     bool is_create = c->action == DR_DO_CREATE_TABLE || c->action == DR_DO_CREATE_INDEX;
     const char *type = is_about_index(c) ? "index" : "table";
     const char *name = is_about_index(c) ? c->index : c->table;
-    DR_TRY(look_up(n, type, name, is_create ? c->table : NULL, &is_there, err));
+    const char *quoted = dr_sql_name(&x, name);
+    const bool is_there = exists(&x, type, name, is_create ? c->table : NULL);
+    DR_TRY(x.rc);
     if (c->action == DR_DO_RENAME) {
-        return rename_table(n, c, is_there, err);
+        return rename_table(&x, c, is_there);
     }
     if (is_there == is_create) {
         return DR_OK;
     }
-    if (is_create && c->statement != NULL) {
+    if (is_create && c->statement != NULL) { /* rows that break a unique index are DR_CONFLICT */
         return dr_sqlite_exec(&n->sql, c->statement, err);
     }
     if (is_create) {
-        return run_text(
-            n, sqlite3_mprintf("CREATE INDEX \"%w\" ON \"%w\"(\"%w\")", name, c->table, c->column),
-            err);
+        return dr_sql_exec(&x, "CREATE INDEX %s ON %s(%s)", quoted, dr_sql_name(&x, c->table),
+                           dr_sql_name(&x, c->column));
     }
-    if (c->action == DR_DO_ANALYZE) { /* the limit keeps the write lock short */
-        return run_text(
-            n, sqlite3_mprintf("PRAGMA analysis_limit=10000; ANALYZE main.\"%w\"", name), err);
+    if (c->action == DR_DO_ANALYZE) {
+        dr_sql_exec(&x, "PRAGMA analysis_limit=10000"); /* keeps the write lock short */
+        return dr_sql_exec(&x, "ANALYZE main.%s", quoted);
     }
-    DR_TRY(c->action == DR_DO_DROP_TABLE ? check_empty(n, name, err) : DR_OK);
-    return run_text(n, sqlite3_mprintf("DROP %s \"%w\"", type, name), err);
+    if (c->action == DR_DO_DROP_TABLE &&
+        dr_sql_number(&x, "SELECT EXISTS(SELECT 1 FROM %s)", quoted) != 0) {
+        return dr_fail(err, DR_REFUSED,
+                       "table %s still has rows; erase them first, so that they can be restored",
+                       name);
+    }
+    return dr_sql_exec(&x, "DROP %s %s", type, quoted);
+}
+
+static enum dr_code run_all(const struct sqlite_store *s, struct sqlite_node *n,
+                            const struct dr_store_command *first, struct dr_err *err)
+{
+    DR_TRY(dr_fault_pass("store.sqlite.command.begun", err));
+    for (const struct dr_store_command *c = first; c != NULL; c = c->next) {
+        DR_TRY(check_allowed(s, c, err));
+        DR_TRY(run_one(n, c, err));
+    }
+    return DR_OK;
 }
 
 enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_command *first,
@@ -142,33 +130,19 @@ enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_
     DR_TRY(sqlite_node_find(impl, node, &n, err));
     DR_TRY(sqlite_begin_write(n, err));
     n->writes++;
-    enum dr_code rc = dr_fault_pass("store.sqlite.command.begun", err);
-    for (const struct dr_store_command *c = first; rc == DR_OK && c != NULL; c = c->next) {
-        rc = check_allowed(impl, c, err);
-        if (rc == DR_OK) {
-            rc = run_one(n, c, err);
-        }
-    }
+    const enum dr_code rc = run_all(impl, n, first, err);
     if (rc != DR_OK) {
-        dr_sqlite_rollback(&n->sql);
         dr_wrap(err, "node %s", n->name);
-        return rc;
     }
-    DR_TRY(sqlite_commit(n, err));
-    if (dr_fault_pass("store.sqlite.command.committed", err) != DR_OK) {
-        return dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
-    }
-    return DR_OK;
+    return sqlite_end_write(n, rc, "store.sqlite.command.committed", err);
 }
 
 enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,
                             bool is_now, struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
-    enum dr_code rc = check_allowed(impl, c, err);
-    if (rc == DR_OK && is_now) {
-        rc = sqlite_node_find(impl, node, &n, err);
-    }
+    DR_TRY(check_allowed(impl, c, err));
+    const enum dr_code rc = is_now ? sqlite_node_find(impl, node, &n, err) : DR_OK;
     /* A missing node says nothing about the table, which may well be there. */
     return rc == DR_NOT_FOUND ? dr_fail(err, DR_UNREACHABLE, "there is no node \"%.64s\" now", node)
                               : rc;

@@ -6,15 +6,6 @@
 
 enum { CACHED_SQL_BYTES_MAX = 8192 };
 
-static struct dr_sqldb_info describe_node(const struct sqlite_node *n)
-{
-    return (struct dr_sqldb_info){.dialect = DR_SQL_SQLITE,
-                                  .version = (uint32_t)sqlite3_libversion_number(),
-                                  .database = "main",
-                                  .schema = "main",
-                                  .is_read_only = sqlite3_db_readonly(n->sql.db, "main") == 1};
-}
-
 static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_info *info,
                               struct dr_err *err)
 {
@@ -24,7 +15,7 @@ static enum dr_code open_node(const char *path, void **impl, struct dr_sqldb_inf
         sqlite_node_destroy(n);
         return rc;
     }
-    *info = describe_node(n);
+    *info = *dr_sqldb_info(n->db);
     *impl = n;
     return DR_OK;
 }
@@ -80,29 +71,19 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
                               void *arg, struct dr_err *err)
 {
     DR_AUTO(free) struct dr_value *value = NULL;
-    enum dr_code rc = DR_OK;
     while (true) {
         bool has_row = false;
-        rc = dr_sqlite_step(&n->sql, st, &has_row, err);
-        if (rc != DR_OK) {
-            rc = note_refusal(n, rc, err);
-        }
+        const enum dr_code rc = dr_sqlite_step(&n->sql, st, &has_row, err);
         if (!has_row) {
-            break;
-        }
-        int count = row == NULL ? 0 : sqlite3_column_count(st);
-        if (count > 0 && value == NULL) {
-            value = dr_calloc((size_t)count, sizeof *value);
-        }
-        DR_TRY(rc);
-        for (int i = 0; i < count; i++) {
-            DR_TRY(sqlite_column_value(n, st, i, &value[i], err));
+            return rc == DR_OK ? DR_OK : note_refusal(n, rc, err);
         }
         if (row != NULL) {
-            DR_TRY(row(arg, value, (uint32_t)count, err));
+            const uint32_t count = (uint32_t)sqlite3_column_count(st);
+            value = value != NULL ? value : dr_calloc(count, sizeof *value);
+            DR_TRY(sqlite_read_columns(n, st, 0, count, value, err));
+            DR_TRY(row(arg, value, count, err));
         }
     }
-    return rc;
 }
 
 static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const char *sql,
@@ -114,9 +95,7 @@ static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const 
         return dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
                        tail);
     }
-    for (uint32_t i = 0; i < param_count; i++) {
-        DR_TRY(sqlite_bind(n, st, (int)i + 1, &param[i], err));
-    }
+    DR_TRY(sqlite_bind(n, st, param, param_count, err));
     n->writes += !sqlite3_stmt_readonly(st);
     return read_rows(n, st, row, arg, err);
 }
@@ -189,11 +168,12 @@ const struct dr_sqldb_driver *dr_sqldb_sqlite(void)
     return &driver;
 }
 
-enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err)
+void sqlite_node_wrap(struct sqlite_node *n)
 {
-    *out = NULL;
-    DR_TRY(sqlite_node_connect(n, err));
-    struct dr_sqldb_info info = describe_node(n);
-    dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, out);
-    return DR_OK;
+    const struct dr_sqldb_info info = {.dialect = DR_SQL_SQLITE,
+                                       .version = (uint32_t)sqlite3_libversion_number(),
+                                       .database = "main",
+                                       .schema = "main",
+                                       .is_read_only = sqlite3_db_readonly(n->sql.db, "main") == 1};
+    dr_sqldb_wrap(dr_sqldb_sqlite(), n, &info, &n->db);
 }

@@ -11,29 +11,27 @@ struct column_facts {
     enum sqlite_affinity affinity;
 };
 
-static enum dr_code read_classes(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                 const struct sqlite_column *c, int rows, unsigned *classes,
-                                 struct dr_err *err)
+static enum dr_code read_node(struct sqlite_store *s, const char *node, const char *table,
+                              const char *field, int rows, struct column_facts *facts,
+                              struct dr_err *err)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    sqlite_query_init(&q);
-    dr_str_addf(
-        &q.text,
+    struct sqlite_node *n = NULL;
+    const struct sqlite_open_table *t = NULL;
+    DR_TRY(sqlite_node_find(s, node, &n, err));
+    DR_TRY(sqlite_table_usable(n, table, &t, err));
+    const int at = sqlite_column_find(t, field);
+    if (at < 0) {
+        return DR_OK;
+    }
+    const struct sqlite_column *c = &t->column[at];
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    facts->affinity = c->affinity;
+    facts->classes |= (unsigned)dr_sql_number(
+        &x,
         "SELECT sum(DISTINCT 1 << CASE type WHEN 'text' THEN %d WHEN 'blob' THEN %d ELSE %d END) "
         "FROM (SELECT typeof(%s) AS type FROM %s WHERE %s IS NOT NULL LIMIT %d)",
         DR_FIELD_TEXT, DR_FIELD_BLOB, DR_FIELD_NUMBER, c->quoted, t->quoted, c->quoted, rows);
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-    }
-    if (rc == DR_OK && is_row) {
-        *classes |= (unsigned)sqlite3_column_int(st, 0);
-    }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    return x.rc;
 }
 
 /* Nodes that cannot be read are skipped here; the survey warns of them when it counts. */
@@ -42,19 +40,8 @@ static enum dr_code read_column(struct sqlite_store *s, const struct dr_survey *
                                 struct column_facts *facts, struct dr_err *err)
 {
     for (uint32_t i = 0; i < survey->node_count; i++) {
-        struct sqlite_node *n = NULL;
-        const struct sqlite_open_table *t = NULL;
-        enum dr_code rc = sqlite_node_find(s, survey->node[i], &n, err);
-        if (rc == DR_OK) {
-            rc = sqlite_table_usable(n, table, &t, err);
-        }
-        int at = rc == DR_OK ? sqlite_column_find(t, field) : -1;
-        if (at >= 0) {
-            facts->affinity = t->column[at].affinity;
-            rc = read_classes(n, t, &t->column[at], rows, &facts->classes, err);
-        }
-        if (rc == DR_NOMEM) {
-            return rc;
+        if (read_node(s, survey->node[i], table, field, rows, facts, err) == DR_NOMEM) {
+            return DR_NOMEM;
         }
         dr_err_clear(err);
     }

@@ -86,19 +86,14 @@ static const char *name_before(const struct dr_fit_place *place, const char *tod
     return today;
 }
 
-static enum dr_code list_names(struct search *s, const struct sqlite_open_table *t,
-                               const struct dr_fit_place *place, struct dr_arena *a,
-                               struct dr_err *err)
+static void list_names(struct search *s, const struct sqlite_open_table *t,
+                       const struct dr_fit_place *place, struct dr_arena *a)
 {
     const json_t *drops = json_object_get(place->fit, "drop_column");
     s->today = dr_arena_alloc(a, t->column_count * sizeof *s->today);
     for (uint32_t i = 0; i < t->column_count; i++) {
-        if (t->column[i].is_generated) {
-            continue;
-        }
-        s->today[s->today_count] = dr_arena_strdup(a, name_before(place, t->column[i].name));
-        if (s->today[s->today_count++] == NULL) {
-            return dr_fail_text(err);
+        if (!t->column[i].is_generated) {
+            s->today[s->today_count++] = dr_arena_strdup(a, name_before(place, t->column[i].name));
         }
     }
     for (size_t i = 0; i < json_array_size(drops) && s->dropped_count < DROPPED_MAX; i++) {
@@ -107,7 +102,6 @@ static enum dr_code list_names(struct search *s, const struct sqlite_open_table 
             s->dropped[s->dropped_count++] = name;
         }
     }
-    return DR_OK;
 }
 
 static void make_shape(struct dr_sql_batch *b, const struct search *s)
@@ -122,26 +116,23 @@ static void make_shape(struct dr_sql_batch *b, const struct search *s)
 }
 
 /* Leaves the shape without columns if no names fit. `count` values follow the hash. */
-static enum dr_code find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t,
-                               const struct dr_fit_place *place, int64_t hash, uint32_t count,
-                               struct dr_err *err)
+static void find_shape(struct dr_sql_batch *b, const struct sqlite_open_table *t,
+                       const struct dr_fit_place *place, int64_t hash, uint32_t count)
 {
     static const char kinds[] = {HAS_ROWID_COLUMN, HAS_HIDDEN_ROWID, HAS_NO_ROWID};
     struct search s = {.hash = hash, .name = dr_arena_alloc(b->arena, count * sizeof *s.name)};
-    enum dr_code rc = list_names(&s, t, place, b->arena, err);
+    list_names(&s, t, place, b->arena);
     bool is_found = false;
-    for (size_t i = 0; rc == DR_OK && !is_found && i < sizeof kinds; i++) {
+    for (size_t i = 0; !is_found && i < sizeof kinds; i++) {
         s.kind = kinds[i];
         s.wanted = count - (s.kind == HAS_HIDDEN_ROWID);
         s.tries = 0;
         is_found = find_names(&s, 0, 0);
     }
     dr_str_fini(&s.text);
-    if (!is_found) {
-        return rc;
+    if (is_found) {
+        make_shape(b, &s);
     }
-    make_shape(b, &s);
-    return DR_OK;
 }
 
 /* ---- rows ---- */
@@ -167,20 +158,19 @@ static void keep_row(struct dr_sql_batch *b, uint64_t i, struct dr_value *v)
 }
 
 /* One statement read the rows of a frame, so they all have the same hash. */
-static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open_table *t,
-                                const struct dr_fit_place *place, struct dr_err *err)
+static void decode_rows(struct dr_sql_batch *b, const struct sqlite_open_table *t,
+                        const struct dr_fit_place *place)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, (VALUES_MAX + 1) * sizeof *v);
     uint32_t first_count = 0;
     int64_t first_hash = 0;
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+    for (uint64_t i = 0; i < b->batch->count; i++) {
         uint32_t count = 0;
         bool is_row = decode_item(&b->batch->item[i], v, &count);
         if (is_row && first_count == 0) {
             first_count = count;
             first_hash = v[0].i;
-            rc = find_shape(b, t, place, first_hash, count - 1, err);
+            find_shape(b, t, place, first_hash, count - 1);
         }
         if (!is_row || count != first_count || v[0].i != first_hash) {
             dr_sql_batch_reject(b, i, DR_REJECT_DAMAGED, "its archived bytes are not a row");
@@ -193,7 +183,6 @@ static enum dr_code decode_rows(struct dr_sql_batch *b, const struct sqlite_open
             keep_row(b, i, v);
         }
     }
-    return rc;
 }
 
 static enum dr_code reject_all(struct dr_sql_batch *b, struct dr_err *err)
@@ -223,7 +212,7 @@ enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *
         return reject_all(b, err);
     }
     DR_TRY(rc);
-    DR_TRY(decode_rows(b, t, &place, err));
+    decode_rows(b, t, &place);
     const uint32_t count = b->shape.column_count;
     return count > 0 && b->shape.column[count - 1].is_rowid ? sqlite_guess_twins(n, t, b, err)
                                                             : DR_OK;

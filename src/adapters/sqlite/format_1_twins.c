@@ -68,7 +68,7 @@ static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
 static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *b,
                          struct copies **of)
 {
-    struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str text = {0};
     for (uint64_t i = 0; i < b->batch->count; i++) {
         if (b->row[i].value == NULL) {
             of[i] = NULL;
@@ -84,7 +84,6 @@ static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *
         }
         of[i]->in_batch = 0;
     }
-    dr_str_fini(&text);
     for (uint64_t i = 0; i < b->batch->count; i++) {
         if (of[i] != NULL) {
             of[i]->count += rowid_of(b, i) < of[i]->lowest || rowid_of(b, i) > of[i]->highest;
@@ -103,25 +102,18 @@ static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *
 static enum dr_code are_gaps(struct sqlite_node *n, const struct sqlite_open_table *t,
                              const struct dr_sql_batch *b, bool *out, struct dr_err *err)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT min(%s) > ?1 FROM %s WHERE %s >= ?1", t->rowid, t->quoted,
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    dr_str_addf(&x.text, "SELECT min(%s) > ?1 FROM %s WHERE %s >= ?1", t->rowid, t->quoted,
                 t->rowid);
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
+    DR_AUTO(statement) struct sqlite_statement gap = sqlite_statement(n, &x);
     *out = true;
-    for (uint64_t i = 0; rc == DR_OK && *out && i < b->batch->count; i++) {
-        bool is_row = false;
+    for (uint64_t i = 0; *out && i < b->batch->count; i++) {
         if (b->row[i].value != NULL) {
-            (void)sqlite3_bind_int64(st, 1, rowid_of(b, i));
-            rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-            *out = is_row && sqlite3_column_int(st, 0) != 0;
-            (void)sqlite3_reset(st);
+            sqlite_rewind(&gap, &(struct dr_value){.type = DR_V_INT, .i = rowid_of(b, i)}, 1);
+            *out = sqlite_next(&gap) && sqlite3_column_int(gap.st, 0) != 0;
         }
     }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    return x.rc;
 }
 
 enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_table *t,

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Surveys the layout, or the schema of a plain file: collections, chunks and exact row counts.
  * Changes nothing. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "adapters/sqlite/fit_private.h"
-#include "base/array.h"
 #include "base/json.h"
+#include "base/words.h"
 
 enum { NAMES_SHOWN_MAX = 5, WARNING_BYTES_MAX = 2000 };
 
@@ -25,8 +24,7 @@ struct surveyor {
     struct dr_survey *survey;
     const struct dr_filter *filter;
     struct dr_arena *arena; /* the survey's */
-    uint32_t room;          /* of survey->collection, and of: */
-    struct listed *listed;
+    struct listed *listed;  /* one for each of its collections */
     /* The collection being looked at. */
     struct dr_collection *at;
     const char *table;   /* its physical name */
@@ -35,47 +33,25 @@ struct surveyor {
     bool has_rest; /* a node has rows that the filter does not select */
 };
 
-/* Start a query of the layout whose parameters are texts. */
-static enum dr_code ask_layout(struct sqlite_store *s, const char *text, const char *first,
-                               const char *second, sqlite3_stmt **out, struct dr_err *err)
-{
-    DR_TRY(dr_sqlite_prepare(&s->layout, text, out, err));
-    if (first != NULL) {
-        (void)sqlite3_bind_text(*out, 1, first, -1, SQLITE_STATIC);
-    }
-    if (second != NULL) {
-        (void)sqlite3_bind_text(*out, 2, second, -1, SQLITE_STATIC);
-    }
-    return DR_OK;
-}
-
 enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, struct dr_arena *a,
                                 const char **out, struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
     *out = NULL;
     if (s->is_plain || dot == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: %s is not sharded", s->path, collection);
     }
-    const char *database = dr_arena_printf(a, "%.*s", (int)(dot - collection), collection);
-    enum dr_code rc = ask_layout(
-        s,
-        "SELECT hash_column FROM drover_collections WHERE database = ? AND name = ? AND sharding"
-        " = 'hashed'",
-        database, dot + 1, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, a, err);
+    dr_sql_bind_text(&x, dr_sql_format(&x, "%.*s", (int)(dot - collection), collection));
+    dr_sql_bind_text(&x, dot + 1);
+    const char *column = dr_sql_string(&x, "SELECT hash_column FROM drover_collections WHERE "
+                                           "database = ? AND name = ? AND sharding = 'hashed'");
+    if (column == NULL || column[0] == '\0') {
+        return dr_sql_fail(&x, DR_NOT_FOUND, "%s: the layout has no hash column for %s", s->path,
+                           collection);
     }
-    if (rc == DR_OK && (!is_row || dr_sqlite_text(st, 0)[0] == '\0')) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no hash column for %s", s->path,
-                     collection);
-    } else if (rc == DR_OK) {
-        *out = dr_arena_strdup(a, dr_sqlite_text(st, 0));
-    }
-    (void)sqlite3_finalize(st);
-    return rc;
+    *out = column;
+    return DR_OK;
 }
 
 /* ---- small helpers ---- */
@@ -88,25 +64,22 @@ static void warn(struct surveyor *v, const char *text)
     dr_str_addf(&v->warning, "%s%s", v->warning.len > 0 ? "; " : "", text);
 }
 
-/* A zeroed collection at the end of the survey's list. */
-static void append_collection(struct surveyor *v)
+static void make_room(struct surveyor *v, size_t collections)
+{
+    v->survey->collection = dr_arena_alloc(v->arena, (collections + 1) * sizeof *v->at);
+    v->listed = dr_arena_alloc(v->arena, (collections + 1) * sizeof *v->listed);
+}
+
+/* Adds a collection to the survey, and looks at it. */
+static void append_collection(struct surveyor *v, const char *name, const char *primary,
+                              uint64_t epoch)
 {
     struct dr_survey *s = v->survey;
-    if (s->collection_count == v->room) {
-        uint32_t room = v->room == 0 ? 16 : v->room * 2;
-        struct dr_collection *grown = dr_arena_alloc(v->arena, room * sizeof *grown);
-        struct listed *listed = dr_arena_alloc(v->arena, room * sizeof *listed);
-        if (v->room > 0) {
-            memcpy(grown, s->collection, v->room * sizeof *grown);
-            memcpy(listed, v->listed, v->room * sizeof *listed);
-        }
-        s->collection = grown;
-        v->listed = listed;
-        v->room = room;
-    }
+    v->primary = dr_arena_strdup(v->arena, primary);
+    v->listed[s->collection_count] = (struct listed){.primary = v->primary};
     v->at = &s->collection[s->collection_count++];
-    *v->at = (struct dr_collection){0};
-    v->listed[s->collection_count - 1] = (struct listed){0};
+    *v->at = (struct dr_collection){.name = dr_arena_printf(v->arena, "%s.%s", s->database, name),
+                                    .epoch = epoch};
 }
 
 static void set_chunks(struct surveyor *v, struct dr_chunk *chunk, uint64_t count)
@@ -145,28 +118,22 @@ static void copy_indexes(struct surveyor *v, const struct sqlite_open_table *t)
 /* The commands that make the table and its indexes again. */
 static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
     DR_AUTO(str) struct dr_str text = {0};
-    enum dr_code rc = sqlite_prepare(
-        n,
-        "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
-        "AND type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type = 'index', name",
-        &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, v->table, -1, SQLITE_STATIC);
-    }
-    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        bool is_index = strcmp(dr_sqlite_text(st, 2), "index") == 0;
+    dr_sql_bind_text(&x, v->table);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x, "SELECT sql, name, type FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE "
+            "AND type IN ('table', 'index') AND sql IS NOT NULL ORDER BY type = 'index', name");
+    DR_TRY(x.rc);
+    for (size_t i = 0; i < rows.count; i++) {
+        bool is_index = strcmp(dr_sql_cell(&rows, i, 2), "index") == 0;
         const struct dr_store_command create = {.action = is_index ? DR_DO_CREATE_INDEX
                                                                    : DR_DO_CREATE_TABLE,
                                                 .table = v->table,
-                                                .index = is_index ? dr_sqlite_text(st, 1) : NULL,
-                                                .statement = dr_sqlite_text(st, 0)};
+                                                .index = is_index ? dr_sql_cell(&rows, i, 1) : NULL,
+                                                .statement = dr_sql_cell(&rows, i, 0)};
         dr_store_command_encode(&create, &text);
     }
-    sqlite_done(st);
-    DR_TRY(rc);
     const struct dr_store_command drop = {.action = DR_DO_DROP_TABLE, .table = v->table};
     v->at->create_text = dr_arena_strdup(v->arena, dr_str_text(&text));
     v->at->drop_text = dr_store_command_text(&drop, v->arena);
@@ -179,21 +146,20 @@ static enum dr_code read_create_text(struct surveyor *v, struct sqlite_node *n, 
 static enum dr_code survey_children(struct surveyor *v, struct sqlite_node *n,
                                     const struct sqlite_open_table *t, struct dr_err *err)
 {
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
     struct dr_collection *c = v->at;
     struct sqlite_walk w = {.table = t};
-    uint64_t rows = 0;
     sqlite_plan_references(&w, true, v->arena);
-    enum dr_code rc = DR_OK;
     c->has_reference = c->has_reference || w.references.tables != NULL;
     bool is_wanted = v->survey->only == NULL
                          ? v->only == NULL
                          : strcmp(v->survey->only, strchr(c->name, '.') + 1) == 0;
     if (is_wanted && c->missing_field == NULL && c->filter_error == NULL) {
-        rc = sqlite_count_referenced(n, &w, c->filter != NULL ? c->filter : v->filter, &rows, err);
+        c->rows_referenced +=
+            sqlite_count_referenced(&x, &w, c->filter != NULL ? c->filter : v->filter);
     }
-    c->rows_referenced += rows;
-    c->keeps_parents = v->filter != NULL || (rc == DR_OK && c->rows_referenced == 0);
-    return rc;
+    c->keeps_parents = v->filter != NULL || (dr_sql_ok(&x) && c->rows_referenced == 0);
+    return x.rc;
 }
 
 /* A failing count must not stop a survey: the chunk can still be worked on. */
@@ -322,10 +288,40 @@ static enum dr_code count_chunks(struct surveyor *v, const char *node, bool is_m
         chunk[i].is_rows_known = rc == DR_OK;
         *is_known_out = *is_known_out && rc == DR_OK;
         *sum_out += chunk[i].rows;
-        rc = soften(v, rc, err);
-        DR_TRY(rc);
+        DR_TRY(soften(v, rc, err));
     }
     return DR_OK;
+}
+
+/* Counts the rows of a node, and those that match and are not held. Both counts keep what was
+ * known before a failure. */
+static enum dr_code count_table(struct surveyor *v, struct sqlite_node *n,
+                                const struct sqlite_open_table *t, uint64_t *total_out,
+                                uint64_t *matched_out, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    struct dr_collection *c = v->at;
+    bool is_first = true;
+    *total_out = dr_sql_count(&x, "SELECT count(*) FROM %s", t->quoted);
+    *matched_out = v->filter == NULL ? *total_out : 0;
+    DR_TRY(x.rc);
+    if (v->filter != NULL && missing_field(t, v->filter) == NULL) {
+        DR_TRY(sqlite_filter_check(t, v->filter, c->name, err));
+        dr_str_addf(&x.text, "SELECT count(*) FROM %s", t->quoted);
+        sqlite_add_filter(&x, t, c->filter, &is_first);
+        *matched_out = (uint64_t)dr_sql_send_number(&x);
+        DR_TRY(x.rc);
+        DR_TRY(v->store->is_plain ? sqlite_survey_listing(n, t, v->arena, c, err) : DR_OK);
+    }
+    if (*matched_out < *total_out) {
+        v->has_rest = true;
+        c->selected = c->is_counted ? DR_EXTENT_COUNTED : DR_EXTENT_PART;
+    }
+    if (*matched_out > 0) {
+        c->rows_held = sqlite_count_held(n, &x, &(struct sqlite_walk){.table = t}, c->filter);
+        *matched_out -= c->rows_held < *matched_out ? c->rows_held : *matched_out;
+    }
+    return x.rc;
 }
 
 /* Counts one node's rows: all, matching, and inside its chunks. */
@@ -342,40 +338,16 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
     if (t->is_view || t->is_virtual) {
         return DR_OK;
     }
-    enum dr_code rc = sqlite_count_table(n, t, NULL, &total, err);
-    matched = total;
-    if (rc == DR_OK && v->filter != NULL) {
-        rc = missing != NULL ? DR_OK : sqlite_filter_check(t, v->filter, v->at->name, err);
-        matched = 0;
-        if (rc == DR_OK && missing == NULL) {
-            rc = sqlite_count_table(n, t, v->at->filter, &matched, err);
-        }
-        if (rc == DR_OK && missing == NULL && v->store->is_plain) {
-            rc = sqlite_survey_listing(n, t, v->survey->arena, v->at, err);
-        }
-    }
-    if (rc == DR_OK && matched < total) {
-        v->has_rest = true;
-        v->at->selected = v->at->is_counted ? DR_EXTENT_COUNTED : DR_EXTENT_PART;
-    }
-    if (rc == DR_OK && matched > 0) {
-        rc = sqlite_count_held(n, &(struct sqlite_walk){.table = t}, v->at->filter,
-                               &v->at->rows_held, err);
-        matched -= v->at->rows_held < matched ? v->at->rows_held : matched;
-    }
     if (t->legal.refusal != NULL) {
-        v->at->refusal = dr_arena_strdup(v->survey->arena, t->legal.refusal);
+        v->at->refusal = dr_arena_strdup(v->arena, t->legal.refusal);
     }
-    if (rc == DR_OK) {
-        rc = count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known,
-                          err);
-    }
-    if (rc == DR_OK) {
-        rc = survey_children(v, n, t, err);
-    }
+    const enum dr_code rc = count_table(v, n, t, &total, &matched, err);
     v->at->rows_total += total;
     v->at->rows_matched += matched;
     DR_TRY(rc);
+    DR_TRY(count_chunks(v, n->name, missing == NULL && t->legal.refusal == NULL, &sum, &is_known,
+                        err));
+    DR_TRY(survey_children(v, n, t, err));
     if (v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
         dr_str_addf(&v->warning, "%snode %s holds %" PRIu64 " rows outside its chunks (orphans)",
                     v->warning.len > 0 ? "; " : "", n->name, total - sum);
@@ -424,20 +396,17 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
 
 static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     bool is_spread = v->at->sharding != DR_UNSHARDED;
     dr_str_clear(&v->warning);
     v->at->is_counted = true;
     v->has_rest = false;
     if (v->filter != NULL) {
-        rc = sqlite_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err);
+        DR_TRY(sqlite_filter_fit(v->store, v->survey, v->table, v->filter, v->at, err));
     }
-    if (rc == DR_OK) { /* the primary first: it describes the table */
-        rc = survey_node(v, v->primary, err);
-    }
-    for (uint32_t i = 0; rc == DR_OK && is_spread && i < v->survey->node_count; i++) {
+    DR_TRY(survey_node(v, v->primary, err)); /* the primary first: it describes the table */
+    for (uint32_t i = 0; is_spread && i < v->survey->node_count; i++) {
         if (strcmp(v->survey->node[i], v->primary) != 0) {
-            rc = survey_node(v, v->survey->node[i], err);
+            DR_TRY(survey_node(v, v->survey->node[i], err));
         }
     }
     for (uint64_t i = 0; i + 1 < v->at->chunk_count; i++) {
@@ -446,13 +415,10 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
             break;
         }
     }
-    if (rc == DR_OK && v->warning.len > 0) {
+    if (v->warning.len > 0) {
         v->at->warning = dr_arena_strdup(v->arena, dr_str_text(&v->warning));
     }
-    if (rc != DR_OK) {
-        dr_wrap(err, "collection %s", v->at->name);
-    }
-    return rc;
+    return DR_OK;
 }
 
 static void set_one_chunk(struct surveyor *v)
@@ -465,30 +431,6 @@ static void set_one_chunk(struct surveyor *v)
 /* ---- plain files ---- */
 
 /* Adds an empty collection for each table and view. */
-static enum dr_code list_tables(struct surveyor *v, struct sqlite_node *n, struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sqlite_prepare(n,
-                                     "SELECT name, type FROM sqlite_master WHERE type IN ('table', "
-                                     "'view') ORDER BY name",
-                                     &st, err);
-    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        if (v->only != NULL && sqlite3_stricmp(v->only, dr_sqlite_text(st, 0)) != 0) {
-            continue;
-        }
-        append_collection(v);
-        v->at->epoch = 1;
-        v->listed[v->survey->collection_count - 1].primary = v->primary;
-        v->at->name = dr_arena_printf(v->arena, "main.%s", dr_sqlite_text(st, 0));
-        if (strcmp(dr_sqlite_text(st, 1), "table") == 0) {
-            set_one_chunk(v);
-        }
-    }
-    sqlite_done(st);
-    return rc;
-}
-
 static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
@@ -501,40 +443,28 @@ static enum dr_code list_plain_file(struct surveyor *v, struct dr_err *err)
     v->survey->node = dr_arena_memdup(v->arena, &v->primary, sizeof v->primary);
     v->survey->node_count = 1;
     DR_TRY(sqlite_node_find(v->store, "main", &n, err));
-    return list_tables(v, n, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x, "SELECT name, type FROM sqlite_master WHERE type IN ('table', 'view') ORDER BY name");
+    make_room(v, rows.count);
+    for (size_t i = 0; i < rows.count; i++) {
+        if (v->only != NULL && sqlite3_stricmp(v->only, dr_sql_cell(&rows, i, 0)) != 0) {
+            continue;
+        }
+        append_collection(v, dr_sql_cell(&rows, i, 0), "main", 1);
+        if (strcmp(dr_sql_cell(&rows, i, 1), "table") == 0) {
+            set_one_chunk(v);
+        }
+    }
+    return x.rc;
 }
 
 /* ---- layout files ---- */
 
-static enum dr_code read_nodes(struct surveyor *v, struct dr_err *err)
-{
-    struct sqlite_store *s = v->store;
-    int64_t count = 0;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc =
-        dr_sqlite_int(&s->layout, "SELECT count(*) FROM drover_shards", 0, &count, err);
-    if (rc == DR_OK) {
-        v->survey->node = dr_arena_alloc(v->arena, (size_t)(count + 1) * sizeof(const char *));
-    }
-    if (rc == DR_OK) {
-        rc = ask_layout(s, "SELECT name FROM drover_shards ORDER BY name", NULL, NULL, &st, err);
-    }
-    while (rc == DR_OK && (int64_t)v->survey->node_count < count &&
-           (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        assert(v->survey->node != NULL);
-        char *name = dr_arena_strdup(v->arena, dr_sqlite_text(st, 0));
-        v->survey->node[v->survey->node_count++] = name;
-    }
-    (void)sqlite3_finalize(st);
-    return rc;
-}
-
 /* Parse a JSON cell of the layout; the caller releases it. */
-static enum dr_code read_json(struct surveyor *v, sqlite3_stmt *st, int column, json_t **out,
+static enum dr_code read_json(struct surveyor *v, const char *text, json_t **out,
                               struct dr_err *err)
 {
-    const char *text = dr_sqlite_text(st, column);
     enum dr_code rc = dr_json_parse(v->at->name, text, strlen(text), out, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
         dr_wrap(err, "%s", v->store->path);
@@ -543,11 +473,11 @@ static enum dr_code read_json(struct surveyor *v, sqlite3_stmt *st, int column, 
     return rc;
 }
 
-static enum dr_code read_bound(struct surveyor *v, sqlite3_stmt *st, int column,
-                               struct dr_bound *out, struct dr_err *err)
+static enum dr_code read_bound(struct surveyor *v, const char *text, struct dr_bound *out,
+                               struct dr_err *err)
 {
     DR_AUTO(json) json_t *j = NULL;
-    DR_TRY(read_json(v, st, column, &j, err));
+    DR_TRY(read_json(v, text, &j, err));
     DR_TRY(dr_bound_from_json(j, v->arena, out, err));
     if (out->parts > v->at->key_count) {
         return dr_fail(err, DR_CORRUPT, "%s: a bound of %s has more parts than its key",
@@ -567,65 +497,50 @@ static int order_chunks(const void *a, const void *b)
 
 static enum dr_code read_chunks(struct surveyor *v, const char *name, struct dr_err *err)
 {
-    struct sqlite_store *s = v->store;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    struct dr_chunk *chunk = NULL;
-    size_t room = 0;
-    uint64_t count = 0;
-    enum dr_code rc = ask_layout(
-        s,
-        "SELECT node, min, max FROM drover_chunks WHERE database = ? AND name = ? ORDER BY "
-        "rowid",
-        v->survey->database, name, &st, err);
-    while (rc == DR_OK && (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        DR_ARRAY_GROW_IN(v->arena, chunk, count, room);
-        struct dr_chunk *c = &chunk[count++];
-        *c = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sqlite_text(st, 0))};
-        rc = read_bound(v, st, 1, &c->from, err);
-        if (rc == DR_OK) {
-            rc = read_bound(v, st, 2, &c->upto, err);
-        }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(v->store->layout->db, NULL, err);
+    dr_sql_bind_text(&x, v->survey->database);
+    dr_sql_bind_text(&x, name);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x,
+        "SELECT node, min, max FROM drover_chunks WHERE database = ? AND name = ? ORDER BY rowid");
+    struct dr_chunk *chunk = dr_arena_alloc(v->arena, (rows.count + 1) * sizeof *chunk);
+    for (size_t i = 0; i < rows.count; i++) {
+        chunk[i] = (struct dr_chunk){.node = dr_arena_strdup(v->arena, dr_sql_cell(&rows, i, 0))};
+        DR_TRY(read_bound(v, dr_sql_cell(&rows, i, 1), &chunk[i].from, err));
+        DR_TRY(read_bound(v, dr_sql_cell(&rows, i, 2), &chunk[i].upto, err));
     }
-    (void)sqlite3_finalize(st);
-    if (rc == DR_OK && count > 1) {
-        qsort(chunk, count, sizeof *chunk, order_chunks);
-    }
-    set_chunks(v, chunk, count);
-    return rc;
+    qsort(chunk, rows.count, sizeof *chunk, order_chunks);
+    set_chunks(v, chunk, rows.count);
+    return x.rc;
 }
 
-static enum dr_code read_key(struct surveyor *v, sqlite3_stmt *st, int column, struct dr_err *err)
+static enum dr_code read_key(struct surveyor *v, const char *text, struct dr_err *err)
 {
-    json_t *j = NULL;
-    DR_TRY(read_json(v, st, column, &j, err));
-    enum dr_code rc = DR_OK;
+    DR_AUTO(json) json_t *j = NULL;
+    DR_TRY(read_json(v, text, &j, err));
     if (!json_is_array(j) || json_array_size(j) == 0 || json_array_size(j) > DR_KEY_PARTS_MAX) {
-        rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s is not an array of 1 to %d column names",
-                     v->store->path, v->at->name, DR_KEY_PARTS_MAX);
+        return dr_fail(err, DR_CORRUPT, "%s: the key of %s is not an array of 1 to %d column names",
+                       v->store->path, v->at->name, DR_KEY_PARTS_MAX);
     }
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(j); i++) {
+    for (size_t i = 0; i < json_array_size(j); i++) {
         const char *field = json_string_value(json_array_get(j, i));
         if (field == NULL) {
-            rc = dr_fail(err, DR_CORRUPT, "%s: the key of %s has a part that is not a name",
-                         v->store->path, v->at->name);
-            break;
+            return dr_fail(err, DR_CORRUPT, "%s: the key of %s has a part that is not a name",
+                           v->store->path, v->at->name);
         }
         v->at->key[i] = dr_arena_strdup(v->arena, field);
         v->at->key_count++;
     }
-    json_decref(j);
-    return rc;
+    return DR_OK;
 }
 
 /* The row [name, sharding, key, primary_node, epoch] of the layout. */
-static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct dr_err *err)
+static enum dr_code read_collection(struct surveyor *v, const struct dr_sql_cell *row,
+                                    struct dr_err *err)
 {
-    const char *sharding = dr_sqlite_text(st, 1);
-    v->at->epoch = (uint64_t)sqlite3_column_int64(st, 4);
-    v->at->name = dr_arena_printf(v->arena, "%s.%s", v->survey->database, dr_sqlite_text(st, 0));
-    v->primary = dr_arena_strdup(v->arena, dr_sqlite_text(st, 3));
-    v->listed[v->survey->collection_count - 1].primary = v->primary;
+    const char *name = dr_or_empty(row[0].text);
+    const char *sharding = dr_or_empty(row[1].text);
+    append_collection(v, name, dr_or_empty(row[3].text), (uint64_t)row[4].number);
     if (strcmp(sharding, "none") == 0) {
         v->at->sharding = DR_UNSHARDED;
         set_one_chunk(v);
@@ -637,67 +552,57 @@ static enum dr_code read_collection(struct surveyor *v, sqlite3_stmt *st, struct
                        v->store->path, v->at->name, sharding);
     }
     v->at->sharding = sharding[0] == 'r' ? DR_SHARDED_RANGE : DR_SHARDED_HASHED;
-    DR_TRY(read_key(v, st, 2, err));
-    return read_chunks(v, dr_sqlite_text(st, 0), err);
+    DR_TRY(read_key(v, dr_or_empty(row[2].text), err));
+    return read_chunks(v, name, err);
 }
 
-static enum dr_code fail_no_database(struct surveyor *v, struct dr_err *err)
+static enum dr_code fail_no_database(const struct surveyor *v, struct dr_sql_script *x)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    int shown = 0;
     DR_AUTO(str) struct dr_str names = {0};
-    enum dr_code rc =
-        ask_layout(v->store, "SELECT DISTINCT database FROM drover_collections ORDER BY database",
-                   NULL, NULL, &st, err);
-    while (rc == DR_OK && (rc = dr_sqlite_step(&v->store->layout, st, &is_row, err)) == DR_OK &&
-           is_row && shown <= NAMES_SHOWN_MAX) {
-        const char *name = shown == NAMES_SHOWN_MAX ? "..." : dr_sqlite_text(st, 0);
-        dr_str_addf(&names, "%s%s", shown == 0 ? "" : ", ", name);
-        shown++;
+    const struct dr_sql_rows rows =
+        dr_sql_query(x, "SELECT DISTINCT database FROM drover_collections ORDER BY database");
+    for (size_t i = 0; i < rows.count && i <= NAMES_SHOWN_MAX; i++) {
+        dr_str_addf(&names, "%s%s", i == 0 ? "" : ", ",
+                    i == NAMES_SHOWN_MAX ? "..." : dr_sql_cell(&rows, i, 0));
     }
-    (void)sqlite3_finalize(st);
-    DR_TRY(rc);
-    return dr_fail(err, DR_NOT_FOUND, "%s: there is no database \"%s\"; it has: %s", v->store->path,
-                   v->survey->database, shown == 0 ? "none" : dr_str_text(&names));
+    return dr_sql_fail(x, DR_NOT_FOUND, "%s: there is no database \"%s\"; it has: %s",
+                       v->store->path, v->survey->database,
+                       rows.count == 0 ? "none" : dr_str_text(&names));
 }
 
 static enum dr_code list_collections(struct surveyor *v, struct dr_err *err)
 {
-    struct sqlite_store *s = v->store;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = read_nodes(v, err);
-    if (rc == DR_OK) {
-        rc = ask_layout(s,
-                        "SELECT name, sharding, key, primary_node, epoch FROM drover_collections"
-                        " WHERE database = ? ORDER BY name",
-                        v->survey->database, NULL, &st, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(v->store->layout->db, v->arena, err);
+    const struct dr_sql_rows nodes =
+        dr_sql_query(&x, "SELECT name FROM drover_shards ORDER BY name");
+    v->survey->node = dr_arena_alloc(v->arena, (nodes.count + 1) * sizeof(const char *));
+    for (size_t i = 0; i < nodes.count; i++) {
+        v->survey->node[v->survey->node_count++] = dr_sql_cell(&nodes, i, 0);
     }
-    while (rc == DR_OK && (rc = dr_sqlite_step(&s->layout, st, &is_row, err)) == DR_OK && is_row) {
-        append_collection(v);
-        rc = read_collection(v, st, err);
+    dr_sql_bind_text(&x, v->survey->database);
+    const struct dr_sql_rows rows =
+        dr_sql_query(&x, "SELECT name, sharding, key, primary_node, epoch FROM drover_collections "
+                         "WHERE database = ? ORDER BY name");
+    make_room(v, rows.count);
+    for (size_t i = 0; i < rows.count; i++) {
+        DR_TRY(read_collection(v, rows.at[i], err));
     }
-    (void)sqlite3_finalize(st);
-    return rc == DR_OK && v->survey->collection_count == 0 ? fail_no_database(v, err) : rc;
+    return rows.count == 0 ? fail_no_database(v, &x) : DR_OK;
 }
 
 /* One read transaction keeps collections and chunks consistent. It ends before the counting, which
  * must not block changes to the layout. */
 static enum dr_code list_layout_file(struct surveyor *v, struct dr_err *err)
 {
-    enum dr_code rc = dr_sqlite_exec(&v->store->layout, "BEGIN", err);
-    if (rc == DR_OK) {
-        rc = list_collections(v, err);
-    }
-    dr_sqlite_rollback(&v->store->layout);
+    DR_TRY(sqlite_begin_read(v->store->layout, err));
+    const enum dr_code rc = list_collections(v, err);
+    sqlite_end_read(v->store->layout);
     return rc;
 }
 
 static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
 {
     struct dr_err own = {0};
-    dr_str_init(&v->warning);
     err = err == NULL ? &own : err; /* warnings need the message */
     enum dr_code rc = v->store->is_plain ? list_plain_file(v, err) : list_layout_file(v, err);
     for (uint32_t i = 0; rc == DR_OK && i < v->survey->collection_count; i++) {
@@ -705,6 +610,9 @@ static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
         v->table = v->store->is_plain ? v->at->name + strlen("main.") : v->at->name;
         v->primary = v->listed[i].primary;
         rc = survey_collection(v, err);
+        if (rc != DR_OK) {
+            dr_wrap(err, "collection %s", v->at->name);
+        }
     }
     dr_str_fini(&v->warning);
     return rc;

@@ -8,8 +8,7 @@ static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, 
     if (!s->is_plain) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a sharded layout has no legal holds", s->path);
     }
-    DR_TRY(sqlite_node_find(s, "main", out, err));
-    return sqlite_node_open_loader(*out, err);
+    return sqlite_node_find(s, "main", out, err);
 }
 
 static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
@@ -57,7 +56,6 @@ enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *
     if (!dr_legal_has_holds(n->holds)) {
         return DR_OK;
     }
-    DR_TRY(sqlite_node_open_loader(n, err));
     return dr_sql_legal_read(n->db, n->holds, t->described, t->arena, &t->legal, err);
 }
 
@@ -69,29 +67,17 @@ enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_
     return dr_sqldb_watch(n->db, false, err);
 }
 
-enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,
-                               const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+uint64_t sqlite_count_held(struct sqlite_node *n, struct dr_sql_script *x,
+                           const struct sqlite_walk *w, const struct dr_filter *f)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
     bool is_first = true;
-    bool is_row = false;
-    *out = 0;
     if (w->table->legal.held == NULL) {
-        return DR_OK;
+        return 0;
     }
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s", w->table->quoted);
-    sqlite_add_filter(&q, w->table, f, &is_first);
+    dr_str_addf(&x->text, "SELECT count(*) FROM %s", w->table->quoted);
+    sqlite_add_filter(x, w->table, f, &is_first);
     n->holds->is_inverted = true;
-    sqlite_add_where(&q, w, &is_first);
+    sqlite_add_where(x, w, &is_first);
     n->holds->is_inverted = false;
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-    }
-    *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    return (uint64_t)dr_sql_send_number(x);
 }

@@ -8,38 +8,45 @@
 
 #include "adapters/sqlite/moment.h"
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/clock.h"
+#include "base/fault.h"
 #include "base/hash.h"
 #include "base/words.h"
 
-/* Writable when the file allows it: a plan can be made for a file that may only be read. */
-enum dr_code sqlite_connect(struct dr_sqlite *sql, const char *path, struct dr_err *err)
+static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
 {
-    if (access(path, F_OK) != 0) { /* also keeps ":memory:" and "" from making a new database */
-        return dr_fail(err, DR_UNREACHABLE, "%s: there is no such file; check the path", path);
+    int64_t is_utf8 = 0;
+    /* A misspelt name in double quotes must be an error, not a text that may match every row. */
+    (void)sqlite3_db_config(n->sql.db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
+    DR_TRY(dr_sqlite_exec(&n->sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err));
+    DR_TRY(sqlite_add_zone_functions(&n->sql, err));
+    DR_TRY(
+        dr_sqlite_int(&n->sql, "SELECT encoding = 'UTF-8' FROM pragma_encoding", 0, &is_utf8, err));
+    if (is_utf8 == 0) {
+        /* Its texts sort by UTF-16 code units and lose invalid ones when they are read. */
+        return dr_fail(err, DR_UNSUPPORTED, "%s: a UTF-16 database; only UTF-8 ones are supported",
+                       n->path);
     }
-    enum dr_code rc = dr_sqlite_open(sql, path, 0, SQLITE_BUSY_MS, err);
+    /* Starts at a random number, so that the marks of two connections differ. */
+    sqlite3_randomness((int)sizeof n->mark, &n->mark);
+    n->mark_version = -1;
+    sqlite_node_wrap(n);
+    return DR_OK;
+}
+
+/* Writable when the file allows it: a plan can be made for a file that may only be read. */
+enum dr_code sqlite_node_open(struct sqlite_node *n, struct dr_err *err)
+{
+    if (access(n->path, F_OK) != 0) { /* also keeps ":memory:" and "" from making a new database */
+        return dr_fail(err, DR_UNREACHABLE, "%s: there is no such file; check the path", n->path);
+    }
+    enum dr_code rc = dr_sqlite_open(&n->sql, n->path, 0, SQLITE_BUSY_MS, err);
     if (rc == DR_READONLY) {
-        rc = dr_sqlite_open(sql, path, DR_SQLITE_READONLY, SQLITE_BUSY_MS, err);
+        rc = dr_sqlite_open(&n->sql, n->path, DR_SQLITE_READONLY, SQLITE_BUSY_MS, err);
     }
     DR_TRY(rc);
-    /* A misspelt name in double quotes must be an error, not a text that may match every row. */
-    (void)sqlite3_db_config(sql->db, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
-    rc = dr_sqlite_exec(sql, "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL;", err);
-    if (rc == DR_OK) {
-        rc = sqlite_add_zone_functions(sql, err);
-    }
-    int64_t is_utf8 = 0;
-    if (rc == DR_OK) {
-        rc = dr_sqlite_int(sql, "SELECT encoding = 'UTF-8' FROM pragma_encoding", 0, &is_utf8, err);
-    }
-    if (rc == DR_OK && is_utf8 == 0) {
-        /* Its texts sort by UTF-16 code units and lose invalid ones when they are read. */
-        rc = dr_fail(err, DR_UNSUPPORTED, "%s: a UTF-16 database; only UTF-8 ones are supported",
-                     path);
-    }
+    rc = set_up(n, err);
     if (rc != DR_OK) {
-        dr_sqlite_close(sql);
+        dr_sqlite_close(&n->sql);
     }
     return rc;
 }
@@ -62,7 +69,7 @@ static void disconnect(struct sqlite_node *n)
     for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
         (void)sqlite3_finalize(n->statement[i].st);
         dr_free(n->statement[i].text);
-        n->statement[i] = (struct sqlite_statement){0};
+        n->statement[i] = (struct sqlite_cached){0};
     }
     for (int i = 0; i < SQLITE_TABLES_MAX; i++) {
         sqlite_table_destroy(n->table[i]);
@@ -86,27 +93,11 @@ void sqlite_node_destroy(struct sqlite_node *n)
 enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err)
 {
     assert(n != NULL);
-    if (n->sql.db != NULL) {
-        return DR_OK;
-    }
-    enum dr_code rc = sqlite_connect(&n->sql, n->path, err);
+    const enum dr_code rc = n->sql.db != NULL ? DR_OK : sqlite_node_open(n, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", n->name);
-        return rc;
     }
-    /* Starts at a random number, so that the marks of two connections differ. */
-    sqlite3_randomness((int)sizeof n->mark, &n->mark);
-    n->mark_version = -1;
-    return DR_OK;
-}
-
-enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err)
-{
-    DR_TRY(n->db == NULL ? sqlite_node_wrap(n, &n->db, err) : DR_OK);
-    if (n->loader == NULL) {
-        n->loader = dr_sql_loader_create(n->db);
-    }
-    return DR_OK;
+    return rc;
 }
 
 enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err)
@@ -121,36 +112,13 @@ enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err)
 
 /* ---- finding nodes ---- */
 
-static char *join_path(const char *layout_path, const char *path)
+static const char *join_path(struct dr_sql_script *x, const char *layout_path, const char *path)
 {
     const char *slash = strrchr(layout_path, '/');
     if (path[0] == '/' || slash == NULL) {
-        return dr_strdup(path);
+        return path;
     }
-    return dr_asprintf("%.*s/%s", (int)(slash - layout_path), layout_path, path);
-}
-
-/* Reads the path of the node's file from the layout. */
-static enum dr_code read_shard_path(struct sqlite_store *s, const char *name, char **out,
-                                    struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    struct dr_value v = {.type = DR_V_TEXT, .data = name, .len = strlen(name)};
-    *out = NULL;
-    enum dr_code rc =
-        dr_sqlite_prepare(&s->layout, "SELECT path FROM drover_shards WHERE name = ?", &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, v.data, (int)v.len, SQLITE_STATIC);
-        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
-    }
-    if (rc == DR_OK && !is_row) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no node \"%s\"", s->path, name);
-    } else if (rc == DR_OK) {
-        *out = join_path(s->path, dr_sqlite_text(st, 0));
-    }
-    (void)sqlite3_finalize(st);
-    return rc;
+    return dr_sql_format(x, "%.*s/%s", (int)(slash - layout_path), layout_path, path);
 }
 
 static struct sqlite_node *find_known(struct sqlite_store *s, const char *name)
@@ -163,21 +131,10 @@ static struct sqlite_node *find_known(struct sqlite_store *s, const char *name)
     return NULL;
 }
 
-static void add_node(struct sqlite_store *s, const char *name, const char *path,
-                     struct sqlite_node **out)
-{
-    struct sqlite_node **grown =
-        dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
-    s->node = grown;
-    *out = sqlite_node_create(name, path);
-    s->node[s->node_count++] = *out;
-}
-
 enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
                               struct dr_err *err)
 {
     struct sqlite_node *n = find_known(s, name);
-    char *path = NULL;
     *out = NULL;
     if (s->is_plain) {
         if (n == NULL) {
@@ -187,22 +144,26 @@ enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct s
         *out = n;
         return sqlite_node_connect(n, err);
     }
-    DR_TRY(read_shard_path(s, name, &path, err));
-    assert(path != NULL);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    dr_sql_bind_text(&x, name);
+    const struct dr_sql_rows rows =
+        dr_sql_query(&x, "SELECT path FROM drover_shards WHERE name = ?");
+    if (rows.count == 0) {
+        return dr_sql_fail(&x, DR_NOT_FOUND, "%s: the layout has no node \"%s\"", s->path, name);
+    }
+    const char *path = join_path(&x, s->path, dr_sql_cell(&rows, 0, 0));
     if (n == NULL) {
-        add_node(s, name, path, &n);
+        n = sqlite_node_create(name, path);
+        s->node = dr_realloc(s->node, (s->node_count + 1) * sizeof(struct sqlite_node *));
+        s->node[s->node_count++] = n;
     } else if (strcmp(n->path, path) != 0) {
         disconnect(n); /* the shard has moved to another file */
         dr_free(n->path);
-        n->path = path;
-        path = NULL;
+        n->path = dr_strdup(path);
     }
-    enum dr_code rc = sqlite_node_connect(n, err);
-    if (rc == DR_OK) {
-        *out = n;
-    }
-    dr_free(path);
-    return rc;
+    DR_TRY(sqlite_node_connect(n, err));
+    *out = n;
+    return DR_OK;
 }
 
 enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collection,
@@ -226,10 +187,10 @@ enum dr_code sqlite_table_name(const struct sqlite_store *s, const char *collect
 enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stmt **out,
                             struct dr_err *err)
 {
-    struct sqlite_statement *oldest = &n->statement[0];
+    struct sqlite_cached *oldest = &n->statement[0];
     *out = NULL;
     for (int i = 0; i < SQLITE_STATEMENTS_MAX; i++) {
-        struct sqlite_statement *s = &n->statement[i];
+        struct sqlite_cached *s = &n->statement[i];
         if (s->text != NULL && strcmp(s->text, text) == 0) {
             s->used_at = ++n->clock;
             *out = s->st;
@@ -237,16 +198,11 @@ enum dr_code sqlite_prepare(struct sqlite_node *n, const char *text, sqlite3_stm
         }
         oldest = s->used_at < oldest->used_at ? s : oldest;
     }
-    char *copy = dr_strdup(text);
     sqlite3_stmt *st = NULL;
-    enum dr_code rc = dr_sqlite_prepare(&n->sql, text, &st, err);
-    if (rc != DR_OK) {
-        dr_free(copy);
-        return rc;
-    }
+    DR_TRY(dr_sqlite_prepare(&n->sql, text, &st, err));
     (void)sqlite3_finalize(oldest->st);
     dr_free(oldest->text);
-    *oldest = (struct sqlite_statement){.text = copy, .st = st, .used_at = ++n->clock};
+    *oldest = (struct sqlite_cached){.text = dr_strdup(text), .st = st, .used_at = ++n->clock};
     *out = st;
     return DR_OK;
 }
@@ -305,18 +261,29 @@ enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err)
                    n->name, n->path, sqlite3_errstr(primary));
 }
 
-static enum dr_code query_int(struct sqlite_node *n, const char *text, int64_t *out,
+enum dr_code sqlite_end_write(struct sqlite_node *n, enum dr_code rc, const char *committed,
                               struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sqlite_prepare(n, text, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
+    if (rc != DR_OK) {
+        dr_sqlite_rollback(&n->sql);
+        return rc;
     }
-    *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
-    sqlite_done(st);
-    return rc;
+    DR_TRY(sqlite_commit(n, err));
+    if (dr_fault_pass(committed, err) != DR_OK) {
+        return dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
+    }
+    return DR_OK;
+}
+
+enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t *out,
+                                struct dr_err *err)
+{
+    DR_AUTO(statement) struct sqlite_statement s = {0};
+    bool has_row = false;
+    DR_TRY(sqlite_prepare(n, text, &s.st, err));
+    DR_TRY(dr_sqlite_step(&n->sql, s.st, &has_row, err));
+    *out = has_row ? sqlite3_column_int64(s.st, 0) : 0;
+    return DR_OK;
 }
 
 /* A mark read from one table must never vouch for rows of another. */
@@ -329,7 +296,7 @@ enum dr_code sqlite_node_mark(struct sqlite_node *n, const char *table, uint64_t
                               struct dr_err *err)
 {
     int64_t version = 0;
-    DR_TRY(query_int(n, "PRAGMA data_version", &version, err));
+    DR_TRY(sqlite_read_pragma(n, "PRAGMA data_version", &version, err));
     /* data_version counts the commits of others only, `writes` our own. */
     if (version != n->mark_version || n->writes != n->mark_writes) {
         n->mark_version = version;
@@ -349,43 +316,33 @@ static enum dr_code read_plain_epoch(struct sqlite_store *s, const char *collect
     struct sqlite_node *n = NULL;
     const struct sqlite_open_table *t = NULL;
     const char *name = NULL;
-    enum dr_code rc = sqlite_node_find(s, "main", &n, err);
-    if (rc == DR_OK) {
-        rc = sqlite_table_name(s, collection, &name, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_table_get(n, name, &t, err);
-    }
-    *out = rc == DR_OK ? 1 : 0;
-    return rc;
+    *out = 0;
+    DR_TRY(sqlite_node_find(s, "main", &n, err));
+    DR_TRY(sqlite_table_name(s, collection, &name, err));
+    DR_TRY(sqlite_table_get(n, name, &t, err));
+    *out = 1;
+    return DR_OK;
 }
 
 enum dr_code sqlite_epoch(struct sqlite_store *s, const char *collection, uint64_t *out,
                           struct dr_err *err)
 {
     const char *dot = strchr(collection, '.');
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
     if (s->is_plain) {
         return read_plain_epoch(s, collection, out, err);
     }
     if (dot == NULL) {
         return dr_fail(err, DR_INPUT, "\"%s\" is no \"database.name\"", collection);
     }
-    enum dr_code rc = dr_sqlite_prepare(
-        &s->layout, "SELECT epoch FROM drover_collections WHERE database = ? AND name = ?", &st,
-        err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, collection, (int)(dot - collection), SQLITE_STATIC);
-        (void)sqlite3_bind_text(st, 2, dot + 1, -1, SQLITE_STATIC);
-        rc = dr_sqlite_step(&s->layout, st, &is_row, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    dr_sql_bind_text(&x, dr_sql_format(&x, "%.*s", (int)(dot - collection), collection));
+    dr_sql_bind_text(&x, dot + 1);
+    const uint64_t epoch =
+        dr_sql_count(&x, "SELECT epoch FROM drover_collections WHERE database = ? AND name = ?");
+    if (x.count == 0) {
+        return dr_sql_fail(&x, DR_NOT_FOUND, "%s: the layout has no collection \"%s\" any more",
+                           s->path, collection);
     }
-    if (rc == DR_OK && !is_row) {
-        rc = dr_fail(err, DR_NOT_FOUND, "%s: the layout has no collection \"%s\" any more", s->path,
-                     collection);
-    } else if (rc == DR_OK) {
-        *out = (uint64_t)sqlite3_column_int64(st, 0);
-    }
-    (void)sqlite3_finalize(st);
-    return rc;
+    *out = epoch;
+    return DR_OK;
 }

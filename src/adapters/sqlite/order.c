@@ -77,15 +77,14 @@ static const struct dr_index *find_index(const struct sqlite_walk *w, const char
 static enum dr_code use_index(struct sqlite_walk *w, const struct dr_index *x, bool is_listed,
                               struct dr_arena *a, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = w->ref_count; rc == DR_OK && !is_listed && i < x->field_count; i++) {
-        rc = add_key(w, x->field[i], err);
+    for (uint32_t i = w->ref_count; !is_listed && i < x->field_count; i++) {
+        DR_TRY(add_key(w, x->field[i], err));
     }
     w->is_listed = is_listed;
     w->is_own_tree = false;
     w->index = sqlite_quote(a, x->name);
     w->index_name = dr_arena_strdup(a, x->name);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code plan_hashed(struct sqlite_store *s, const struct dr_range *r,
@@ -124,29 +123,28 @@ static enum dr_code plan_index(const struct sqlite_node *n, const struct dr_rang
 static enum dr_code plan_keys(struct sqlite_store *s, const struct dr_range *r, struct dr_arena *a,
                               struct sqlite_walk *w, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     if (r->access == DR_BY_SHARD_HASHED) {
-        rc = plan_hashed(s, r, a, w, err);
+        DR_TRY(plan_hashed(s, r, a, w, err));
     } else {
-        for (uint32_t i = 0; rc == DR_OK && i < r->key_count; i++) {
-            rc = add_key(w, r->key[i], err);
+        for (uint32_t i = 0; i < r->key_count; i++) {
+            DR_TRY(add_key(w, r->key[i], err));
         }
     }
     w->key_count = w->ref_count;
     w->is_own_tree = is_own_order(w);
     const struct dr_index *x = w->is_own_tree ? NULL : find_index(w, NULL);
-    return rc == DR_OK && x != NULL ? use_index(w, x, false, a, err) : rc;
+    return x != NULL ? use_index(w, x, false, a, err) : DR_OK;
 }
 
 /* Whether an index that cannot be walked begins with the walk's first column. */
 static bool has_other_order(const struct sqlite_walk *w)
 {
     const struct dr_sql_table *t = w->table->described;
-    bool is_so = false;
+    bool is_indexed = false;
     for (uint32_t i = 0; i < t->index_count; i++) {
-        is_so = is_so || t->index[i].part[0].column == w->ref[0].column;
+        is_indexed = is_indexed || t->index[i].part[0].column == w->ref[0].column;
     }
-    return is_so;
+    return is_indexed;
 }
 
 /* Plans a walk for an expression: by the request's key, or in the table's own order. */
@@ -188,12 +186,10 @@ enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
                               const struct sqlite_open_table *t, const struct dr_range *r,
                               struct dr_arena *a, struct sqlite_walk *out, struct dr_err *err)
 {
-    enum dr_code rc = sqlite_filter_check(t, r->filter, r->collection, err);
     *out = (struct sqlite_walk){.table = t, .hashed_column = -1};
     out->ref = dr_arena_alloc(a, (DR_KEY_PARTS_MAX + t->id_count) * sizeof *out->ref);
-    DR_TRY(rc);
+    DR_TRY(sqlite_filter_check(t, r->filter, r->collection, err));
     DR_TRY(dr_sql_legal_guard(&t->legal, err));
-    assert(out->ref != NULL);
     switch (r->access) {
     case DR_BY_SHARD_RANGE:
     case DR_BY_SHARD_HASHED:

@@ -79,60 +79,42 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
     }
 }
 
-enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
-                                     const struct dr_filter *f, uint64_t *out, struct dr_err *err)
+uint64_t sqlite_count_referenced(struct dr_sql_script *x, const struct sqlite_walk *w,
+                                 const struct dr_filter *f)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
     bool is_first = false;
-    *out = 0;
     if (w->references.none_elsewhere == NULL) {
-        return DR_OK;
+        return 0;
     }
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,
+    dr_str_addf(&x->text, "SELECT count(*) FROM %s WHERE NOT (%s)", w->table->quoted,
                 w->references.none_elsewhere);
-    sqlite_add_filter(&q, w->table, f, &is_first);
-    sqlite_add_where(&q, w, &is_first);
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-    }
-    *out = is_row ? (uint64_t)sqlite3_column_int64(st, 0) : 0;
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    sqlite_add_filter(x, w->table, f, &is_first);
+    sqlite_add_where(x, w, &is_first);
+    return (uint64_t)dr_sql_send_number(x);
 }
 
-enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
-                                      const struct dr_value *id, uint64_t count, bool *is_free_out,
-                                      struct dr_err *err)
+enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, struct dr_sql_script *x,
+                                      const struct sqlite_walk *w, const struct dr_value *id,
+                                      uint64_t count, bool *is_free_out)
 {
     const struct sqlite_open_table *t = w->table;
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    sqlite_query_init(&q);
-    dr_str_add(&q.text, "SELECT drover_batch.column1 FROM (VALUES ");
+    dr_str_add(&x->text, "SELECT drover_batch.column1 FROM (VALUES ");
     for (uint64_t i = 0; i < count; i++) {
         is_free_out[i] = false;
-        dr_str_addf(&q.text, "%s(%llu", i == 0 ? "" : ", ", (unsigned long long)i);
+        dr_str_addf(&x->text, "%s(%llu", i == 0 ? "" : ", ", (unsigned long long)i);
         for (uint32_t k = 0; k < t->id_count; k++) {
-            dr_str_add(&q.text, ", ");
-            sqlite_query_bind(&q, &id[i * t->id_count + k]);
+            dr_str_add(&x->text, ", ");
+            sqlite_add_value(x, &id[i * t->id_count + k]);
         }
-        dr_str_addc(&q.text, ')');
+        dr_str_addc(&x->text, ')');
     }
-    dr_str_addf(&q.text, ") drover_batch CROSS JOIN %s WHERE %s", t->quoted, w->references.none);
+    dr_str_addf(&x->text, ") drover_batch CROSS JOIN %s WHERE %s", t->quoted, w->references.none);
     for (uint32_t k = 0; k < t->id_count; k++) {
-        dr_str_addf(&q.text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
+        dr_str_addf(&x->text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
     }
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    while (rc == DR_OK && (rc = dr_sqlite_step(&n->sql, st, &is_row, err)) == DR_OK && is_row) {
-        is_free_out[sqlite3_column_int64(st, 0)] = true;
+    DR_AUTO(statement) struct sqlite_statement rows = sqlite_statement(n, x);
+    while (sqlite_next(&rows)) {
+        is_free_out[sqlite3_column_int64(rows.st, 0)] = true;
     }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    return x->rc;
 }

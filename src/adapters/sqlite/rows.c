@@ -4,32 +4,17 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/array.h"
 
-/* ---- queries ---- */
+/* ---- values ---- */
 
-void sqlite_query_init(struct sqlite_query *q)
+void sqlite_add_value(struct dr_sql_script *x, const struct dr_value *v)
 {
-    *q = (struct sqlite_query){0};
-    dr_str_init(&q->text);
+    dr_sql_bind(x, v);
+    dr_str_addc(&x->text, '?');
 }
 
-void sqlite_query_fini(struct sqlite_query *q)
-{
-    dr_str_fini(&q->text);
-    dr_free(q->bind);
-    *q = (struct sqlite_query){0};
-}
-
-void sqlite_query_bind(struct sqlite_query *q, const struct dr_value *v)
-{
-    DR_ARRAY_GROW(q->bind, q->bind_count, q->bind_room);
-    q->bind[q->bind_count++] = *v;
-    dr_str_addc(&q->text, '?');
-}
-
-enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const struct dr_value *v,
-                         struct dr_err *err)
+static enum dr_code bind_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
+                               const struct dr_value *v, struct dr_err *err)
 {
     /* A NULL pointer would bind NULL instead of an empty text or blob. */
     const void *data = v->data == NULL ? "" : v->data;
@@ -58,19 +43,17 @@ enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const 
     return rc == SQLITE_OK ? DR_OK : dr_sqlite_fail(&n->sql, rc, "binding a value", err);
 }
 
-enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query *q,
-                                sqlite3_stmt **out, struct dr_err *err)
+enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, const struct dr_value *value,
+                         size_t count, struct dr_err *err)
 {
-    *out = NULL;
-    DR_TRY(sqlite_prepare(n, dr_str_text(&q->text), out, err));
-    for (uint32_t i = 0; i < q->bind_count; i++) {
-        DR_TRY(sqlite_bind(n, *out, (int)i + 1, &q->bind[i], err));
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(bind_value(n, st, (int)i + 1, &value[i], err));
     }
     return DR_OK;
 }
 
-enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
-                                 struct dr_value *out, struct dr_err *err)
+static enum dr_code read_column(struct sqlite_node *n, sqlite3_stmt *st, int at,
+                                struct dr_value *out, struct dr_err *err)
 {
     *out = (struct dr_value){.type = DR_V_NULL};
     switch (sqlite3_column_type(st, at)) {
@@ -103,6 +86,63 @@ enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at
     return DR_OK;
 }
 
+enum dr_code sqlite_read_columns(struct sqlite_node *n, sqlite3_stmt *st, int first, uint32_t count,
+                                 struct dr_value *out, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        DR_TRY(read_column(n, st, first + (int)i, &out[i], err));
+    }
+    return DR_OK;
+}
+
+/* ---- statements that run row by row ---- */
+
+struct sqlite_statement sqlite_statement(struct sqlite_node *n, struct dr_sql_script *x)
+{
+    struct sqlite_statement s = {.node = n, .script = x};
+    if (dr_sql_ok(x)) {
+        x->rc = sqlite_prepare(n, dr_str_text(&x->text), &s.st, x->err);
+    }
+    sqlite_rewind(&s, x->param, x->param_count);
+    dr_sql_discard(x);
+    return s;
+}
+
+void sqlite_rewind(const struct sqlite_statement *s, const struct dr_value *value, size_t count)
+{
+    if (dr_sql_ok(s->script)) {
+        (void)sqlite3_reset(s->st);
+        s->script->rc = sqlite_bind(s->node, s->st, value, count, s->script->err);
+    }
+}
+
+bool sqlite_next(const struct sqlite_statement *s)
+{
+    bool has_row = false;
+    if (dr_sql_ok(s->script)) {
+        s->script->rc = dr_sqlite_step(&s->node->sql, s->st, &has_row, s->script->err);
+    }
+    return has_row;
+}
+
+enum dr_code sqlite_read(const struct sqlite_statement *s, int first, uint32_t count,
+                         struct dr_value *out)
+{
+    if (dr_sql_ok(s->script)) {
+        s->script->rc = sqlite_read_columns(s->node, s->st, first, count, out, s->script->err);
+    }
+    return s->script->rc;
+}
+
+enum dr_code sqlite_run(const struct sqlite_statement *s, const struct dr_value *value,
+                        size_t count)
+{
+    sqlite_rewind(s, value, count);
+    (void)sqlite_next(s);
+    s->script->count = dr_sql_ok(s->script) ? (uint64_t)sqlite3_changes(s->node->sql.db) : 0;
+    return s->script->rc;
+}
+
 /* ---- identities ---- */
 
 enum dr_code sqlite_key_decode(const struct sqlite_open_table *t, const struct dr_item *item,
@@ -124,71 +164,45 @@ enum dr_code sqlite_key_decode(const struct sqlite_open_table *t, const struct d
                              t->name);
 }
 
-void sqlite_add_identity_where(const struct sqlite_open_table *t, struct sqlite_query *q,
+void sqlite_add_identity_where(struct dr_sql_script *x, const struct sqlite_open_table *t,
                                const struct dr_value *id)
 {
     for (uint32_t i = 0; i < t->id_count; i++) {
-        dr_str_add(&q->text, i == 0 ? " WHERE " : " AND ");
-        dr_str_add(&q->text, t->id[i].sql);
-        dr_str_add(&q->text, " = ");
-        sqlite_query_bind(q, &id[i]);
+        dr_str_add(&x->text, i == 0 ? " WHERE " : " AND ");
+        dr_str_add(&x->text, t->id[i].sql);
+        dr_str_add(&x->text, " = ");
+        sqlite_add_value(x, &id[i]);
     }
 }
 
 /* ---- whole rows ---- */
 
-static void copy_value(struct dr_value *v, struct dr_arena *a)
+/* Reads slices of columns: SQLite limits the columns of one result to as many as a table can have,
+ * so that a wide row with its rowid would not fit. */
+bool sqlite_row_fetch(struct sqlite_node *n, struct dr_sql_script *x,
+                      const struct sqlite_open_table *t, const struct dr_value *id,
+                      struct dr_arena *a, struct dr_value *value)
 {
-    if ((v->type == DR_V_TEXT || v->type == DR_V_BLOB) && v->len > 0) {
-        v->data = dr_arena_memdup(a, v->data, v->len);
-        return;
-    }
-}
-
-/* Columns [from, upto) of the row: SQLite limits the columns of one result to as many as a table
- * can have, so that a wide row with its rowid would not fit. */
-static enum dr_code fetch_slice(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                const struct dr_value *id, uint32_t from, uint32_t upto,
-                                struct dr_arena *a, struct dr_value *value, bool *found_out,
-                                struct dr_err *err)
-{
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    sqlite_query_init(&q);
-    dr_str_add(&q.text, "SELECT ");
-    for (uint32_t i = from; i < upto; i++) {
-        dr_str_add(&q.text, i == from ? "" : ", ");
-        dr_str_add(&q.text, t->column[i].quoted);
-    }
-    dr_str_addf(&q.text, " FROM %s", t->quoted);
-    sqlite_add_identity_where(t, &q, id);
-    enum dr_code rc = sqlite_query_start(n, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, found_out, err);
-    }
-    for (uint32_t i = from; rc == DR_OK && *found_out && i < upto; i++) {
-        rc = sqlite_column_value(n, st, (int)(i - from), &value[i], err);
-        if (rc == DR_OK) {
-            copy_value(&value[i], a);
-        }
-    }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
-}
-
-enum dr_code sqlite_row_fetch(struct sqlite_node *n, const struct sqlite_open_table *t,
-                              const struct dr_value *id, struct dr_arena *a, struct dr_value *value,
-                              bool *found_out, struct dr_err *err)
-{
-    *found_out = true;
-    for (uint32_t from = 0; *found_out && from < t->column_count;) {
+    for (uint32_t from = 0; from < t->column_count; from += SQLITE_SLICE_COLUMNS) {
         uint32_t upto = t->column_count - from > SQLITE_SLICE_COLUMNS ? from + SQLITE_SLICE_COLUMNS
                                                                       : t->column_count;
-        DR_TRY(fetch_slice(n, t, id, from, upto, a, value, found_out, err));
-        from = upto;
+        for (uint32_t i = from; i < upto; i++) {
+            dr_str_add(&x->text, i == from ? "SELECT " : ", ");
+            dr_str_add(&x->text, t->column[i].quoted);
+        }
+        dr_str_addf(&x->text, " FROM %s", t->quoted);
+        sqlite_add_identity_where(x, t, id);
+        DR_AUTO(statement) struct sqlite_statement row = sqlite_statement(n, x);
+        if (!sqlite_next(&row) || sqlite_read(&row, 0, upto - from, value + from) != DR_OK) {
+            return false;
+        }
+        for (struct dr_value *v = value + from; v < value + upto; v++) {
+            if (dr_value_has_bytes(v) && v->len > 0) {
+                v->data = dr_arena_memdup(a, v->data, v->len);
+            }
+        }
     }
-    return DR_OK;
+    return true;
 }
 
 void sqlite_row_encode(const struct sqlite_open_table *t, const struct dr_value *id,

@@ -2,7 +2,6 @@
 /* Creates, drops, holds and describes shards in an SQLite file. Ownership is decided by the
  * records, never by names. Logs and fences are in shard_capture.c, and copying is in shard_copy.c.
  */
-#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -10,549 +9,410 @@
 #include "base/clock.h"
 #include "base/fault.h"
 
-enum { SHARD_BLOCK_BYTES = 8 * 1024, RECORDS_MAX = 100000 };
-
-static const char make_tables[] =
-    "CREATE TABLE IF NOT EXISTS drover_shards(name TEXT NOT NULL COLLATE NOCASE, role TEXT NOT "
-    "NULL, \"table\" TEXT NOT NULL, owner TEXT NOT NULL, operation TEXT NOT NULL, columns TEXT NOT "
-    "NULL, extra TEXT NOT NULL, created_at INTEGER NOT NULL, PRIMARY KEY(name, role)) WITHOUT "
-    "ROWID;"
-    "CREATE TABLE IF NOT EXISTS drover_pass(one INTEGER PRIMARY KEY);";
+enum { RECORDS_MAX = 100000 };
 
 /* ---- looking ---- */
 
-static enum dr_code count_named(struct sqs *x, const char *type, const char *like, int64_t *out,
-                                struct dr_err *err)
+static bool has_named(struct sqlite_shard *s, const char *type, const char *name)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    *out = 0;
-    enum dr_code rc = like == NULL ? dr_fail_nomem(err)
-                                   : sqlite_prepare(x->n,
-                                                    "SELECT count(*) FROM sqlite_master WHERE type "
-                                                    "GLOB ? AND name = ? COLLATE NOCASE",
-                                                    &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, type, -1, SQLITE_STATIC);
-        (void)sqlite3_bind_text(st, 2, like, -1, SQLITE_STATIC);
-        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
-    }
-    *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : 0;
-    sqlite_done(st);
-    return rc;
+    dr_sql_bind_text(&s->sql, type);
+    dr_sql_bind_text(&s->sql, name);
+    return dr_sql_number(
+               &s->sql,
+               "SELECT count(*) FROM sqlite_master WHERE type GLOB ? AND name = ? COLLATE NOCASE") >
+           0;
 }
 
-static enum dr_code has_named(struct sqs *x, const char *type, const char *name, bool *out,
-                              struct dr_err *err)
+static struct sqlite_shard_record read_record(struct sqlite_shard *s, const char *role)
 {
-    int64_t count = 0;
-    enum dr_code rc = count_named(x, type, name, &count, err);
-    *out = count > 0;
-    return rc;
+    dr_sql_bind_text(&s->sql, s->id->name);
+    dr_sql_bind_text(&s->sql, role);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &s->sql,
+        "SELECT owner, operation, columns, extra FROM drover_shards WHERE name = ? AND role = ?");
+    return (struct sqlite_shard_record){
+        .is_there = rows.count > 0,
+        .is_ours = rows.count > 0 && strcmp(dr_sql_cell(&rows, 0, 0), s->id->owner) == 0,
+        .operation = dr_sql_cell(&rows, 0, 1),
+        .columns = dr_sql_cell(&rows, 0, 2),
+        .extra = dr_sql_cell(&rows, 0, 3)};
 }
 
-static enum dr_code read_record(struct sqs *x, const char *role, struct sqlite_shard_record *out,
-                                struct dr_err *err)
+static bool has_triggers(struct sqlite_shard *s, const char *prefix)
 {
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc =
-        sqlite_prepare(x->n,
-                       "SELECT owner, operation, columns, extra FROM drover_shards WHERE "
-                       "name = ? AND role = ?",
-                       &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
-        (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
-        rc = dr_sqlite_step(&x->n->sql, st, &out->is_there, err);
-    }
-    if (rc == DR_OK && out->is_there) {
-        out->owner = dr_arena_strdup(x->a, dr_sqlite_text(st, 0));
-        out->operation = dr_arena_strdup(x->a, dr_sqlite_text(st, 1));
-        out->columns = dr_arena_strdup(x->a, dr_sqlite_text(st, 2));
-        out->extra = dr_arena_strdup(x->a, dr_sqlite_text(st, 3));
-        out->is_ours = strcmp(out->owner, x->id->owner) == 0;
-    }
-    sqlite_done(st);
-    return rc;
-}
-
-static enum dr_code has_triggers(struct sqs *x, const char *prefix, bool *out, struct dr_err *err)
-{
-    int64_t count = 0;
-    enum dr_code rc = DR_OK;
-    *out = true;
-    for (const char *when = "iud"; rc == DR_OK && *when != '\0'; when++) {
-        const char *name = dr_arena_printf(x->a, "%s%c_%s", prefix, *when, x->id->name);
-        rc = count_named(x, "trigger", name, &count, err);
-        *out = *out && count > 0;
-    }
-    return rc;
-}
-
-static enum dr_code look(struct sqs *x, struct dr_err *err)
-{
-    x->log = dr_arena_printf(x->a, SQLITE_SHARD_LOG "%s", x->id->name);
-    x->held = dr_arena_printf(x->a, SQLITE_SHARD_HELD "%s", x->id->name);
-    enum dr_code rc = has_named(x, "table", "drover_shards", &x->has_tables, err);
-    if (rc == DR_OK) {
-        rc = has_named(x, "[tv]*[^r]", x->id->name, &x->has_table, err);
-    }
-    if (rc == DR_OK) {
-        rc = has_named(x, "table", x->held, &x->has_held, err);
-    }
-    if (rc == DR_OK) {
-        rc = has_named(x, "table", x->log, &x->has_log, err);
-    }
-    if (rc == DR_OK && x->has_tables) {
-        rc = read_record(x, "shard", &x->in_use, err);
-        if (rc == DR_OK) {
-            rc = read_record(x, "held", &x->out_of_use, err);
-        }
-        if (rc == DR_OK) {
-            rc = read_record(x, "log", &x->logged, err);
+    for (const char *event = "iud"; *event != '\0'; event++) {
+        if (!has_named(s, "trigger",
+                       dr_sql_format(&s->sql, "%s%c_%s", prefix, *event, s->id->name))) {
+            return false;
         }
     }
-    if (rc == DR_OK) {
-        rc = has_triggers(x, SQLITE_SHARD_FENCE, &x->is_fenced, err);
+    return true;
+}
+
+/* Closes the shard if its script has failed, here or before. */
+static enum dr_code look(struct sqlite_shard *s)
+{
+    s->log = dr_sql_format(&s->sql, SQLITE_SHARD_LOG "%s", s->id->name);
+    s->held = dr_sql_format(&s->sql, SQLITE_SHARD_HELD "%s", s->id->name);
+    s->has_tables = has_named(s, "table", "drover_shards");
+    s->has_table = has_named(s, "[tv]*[^r]", s->id->name);
+    s->has_held = has_named(s, "table", s->held);
+    s->has_log = has_named(s, "table", s->log);
+    if (s->has_tables) {
+        s->in_use = read_record(s, "shard");
+        s->out_of_use = read_record(s, "held");
+        s->logged = read_record(s, "log");
     }
-    if (rc == DR_OK) {
-        rc = has_triggers(x, SQLITE_SHARD_LOG, &x->is_captured, err);
-    }
-    x->is_captured = x->is_captured && x->has_log;
-    return rc;
+    s->is_fenced = has_triggers(s, SQLITE_SHARD_FENCE);
+    s->is_captured = has_triggers(s, SQLITE_SHARD_LOG) && s->has_log;
+    return dr_sql_ok(&s->sql) ? DR_OK : sqlite_shard_end(s, s->sql.rc);
 }
 
 /* ---- one call ---- */
 
-static enum dr_code start(void *impl, const struct dr_shard_id *id, struct sqs *x,
-                          struct dr_err *err)
+static enum dr_code start(struct sqlite_store *store, const struct dr_shard_id *id,
+                          struct sqlite_shard *s, struct dr_err *err)
 {
-    struct sqlite_store *s = impl;
-    *x = (struct sqs){.id = id};
-    if (!s->is_plain) {
+    struct sqlite_node *n = NULL;
+    *s = (struct sqlite_shard){0};
+    if (!store->is_plain) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: a layout file; shards live in plain files only",
-                       s->path);
+                       store->path);
     }
-    enum dr_code rc = sqlite_node_find(s, "main", &x->n, err);
-    x->a = rc == DR_OK ? dr_arena_create(SHARD_BLOCK_BYTES) : NULL;
-    return rc;
+    DR_TRY(sqlite_node_find(store, "main", &n, err));
+    *s = (struct sqlite_shard){.node = n, .sql = dr_sql_script(n->db, NULL, err), .id = id};
+    return DR_OK;
 }
 
-static enum dr_code give_up(struct sqs *x, enum dr_code rc)
+enum dr_code sqlite_shard_begin_read(void *impl, const struct dr_shard_id *id,
+                                     struct sqlite_shard *s, struct dr_err *err)
 {
-    if (x->n != NULL) {
-        dr_sqlite_rollback(&x->n->sql);
-    }
-    dr_arena_destroy(x->a);
-    x->a = NULL;
-    return rc;
-}
-
-enum dr_code sqlite_shard_begin_read(void *impl, const struct dr_shard_id *id, struct sqs *x,
-                                     struct dr_err *err)
-{
-    enum dr_code rc = start(impl, id, x, err);
-    if (rc == DR_OK) {
-        rc = sqlite_begin_read(x->n, err);
-    }
-    if (rc == DR_OK) {
-        rc = look(x, err);
-    }
-    return rc == DR_OK ? DR_OK : give_up(x, rc);
+    DR_TRY(start(impl, id, s, err));
+    s->sql.rc = sqlite_begin_read(s->node, err);
+    return look(s);
 }
 
 enum dr_code sqlite_shard_begin_write(void *impl, const struct dr_shard_id *id, bool with_records,
-                                      struct sqs *x, struct dr_err *err)
+                                      struct sqlite_shard *s, struct dr_err *err)
 {
-    enum dr_code rc = start(impl, id, x, err);
-    if (rc == DR_OK) {
-        rc = sqlite_begin_write(x->n, err);
+    DR_TRY(start(impl, id, s, err));
+    s->sql.rc = sqlite_begin_write(s->node, err);
+    if (dr_sql_ok(&s->sql)) {
+        s->node->writes++;
+        s->sql.rc = dr_fault_pass("store.sqlite.shard.begun", err);
     }
-    if (rc == DR_OK) {
-        assert(x->n != NULL);
-        x->n->writes++;
-        rc = dr_fault_pass("store.sqlite.shard.begun", err);
+    if (with_records) {
+        dr_sql_exec(&s->sql,
+                    "CREATE TABLE IF NOT EXISTS drover_shards(name TEXT NOT NULL COLLATE NOCASE, "
+                    "role TEXT NOT NULL, \"table\" TEXT NOT NULL, owner TEXT NOT NULL, operation "
+                    "TEXT NOT NULL, columns TEXT NOT NULL, extra TEXT NOT NULL, created_at INTEGER "
+                    "NOT NULL, PRIMARY KEY(name, role)) WITHOUT ROWID");
+        dr_sql_exec(&s->sql, "CREATE TABLE IF NOT EXISTS drover_pass(one INTEGER PRIMARY KEY)");
     }
-    if (rc == DR_OK && with_records) {
-        rc = dr_sqlite_exec(&x->n->sql, make_tables, err);
-    }
-    if (rc == DR_OK) {
-        rc = look(x, err);
-    }
-    return rc == DR_OK ? DR_OK : give_up(x, rc);
+    return look(s);
 }
 
-enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err)
+enum dr_code sqlite_shard_pass_fence(struct sqlite_shard *s)
 {
-    if (rc == DR_OK) {
-        rc = sqlite_commit(x->n, err);
-        if (rc == DR_OK && dr_fault_pass("store.sqlite.shard.committed", err) != DR_OK) {
-            rc = dr_fail(err, DR_UNKNOWN, "%s: the answer to the commit was lost", x->n->path);
-        }
-    }
-    return give_up(x, rc);
+    s->passes_fence = true;
+    return dr_sql_exec(&s->sql, "INSERT OR IGNORE INTO drover_pass VALUES(1)");
 }
 
-enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err)
+static enum dr_code commit(struct sqlite_shard *s)
 {
-    return dr_sqlite_exec(&x->n->sql, text, err);
+    DR_TRY(s->passes_fence ? dr_sql_exec(&s->sql, "DELETE FROM drover_pass") : s->sql.rc);
+    DR_TRY(sqlite_commit(s->node, s->sql.err));
+    if (dr_fault_pass("store.sqlite.shard.committed", s->sql.err) != DR_OK) {
+        return dr_sql_fail(&s->sql, DR_UNKNOWN, "%s: the answer to the commit was lost",
+                           s->node->path);
+    }
+    return DR_OK;
 }
 
-static enum dr_code refuse_foreign(const struct sqs *x, struct dr_err *err)
+void sqlite_shard_close(struct sqlite_shard *s)
 {
-    return dr_fail(err, DR_REFUSED,
-                   "%s: \"%s\" is not on record as this table's shard; it is left alone",
-                   x->n->path, x->id->name);
+    if (s->node != NULL) {
+        dr_sqlite_rollback(&s->node->sql);
+        dr_sql_script_fini(&s->sql);
+        s->node = NULL;
+    }
 }
 
-enum dr_code sqlite_shard_thing(struct sqs *x, const char **name_out, struct dr_err *err)
+enum dr_code sqlite_shard_end(struct sqlite_shard *s, enum dr_code rc)
 {
-    *name_out = NULL;
-    if (x->has_table) {
-        *name_out = x->id->name;
-        return x->in_use.is_ours ? DR_OK : refuse_foreign(x, err);
+    if (rc == DR_OK && s->node != NULL) {
+        rc = commit(s);
     }
-    if (x->has_held) {
-        *name_out = x->held;
-        return x->out_of_use.is_ours ? DR_OK : refuse_foreign(x, err);
+    sqlite_shard_close(s);
+    return rc;
+}
+
+static enum dr_code require_ours(struct sqlite_shard *s, const struct sqlite_shard_record *record)
+{
+    if (!record->is_ours) {
+        dr_sql_fail(&s->sql, DR_REFUSED,
+                    "%s: \"%s\" is not on record as this table's shard; it is left alone",
+                    s->node->path, s->id->name);
     }
-    return dr_fail(err, DR_NOT_FOUND, "%s: there is no shard \"%s\"", x->n->path, x->id->name);
+    return s->sql.rc;
+}
+
+enum dr_code sqlite_shard_find_table(struct sqlite_shard *s)
+{
+    if (!s->has_table && !s->has_held) {
+        return dr_sql_fail(&s->sql, DR_NOT_FOUND, "%s: there is no shard \"%s\"", s->node->path,
+                           s->id->name);
+    }
+    s->name = s->has_table ? s->id->name : s->held;
+    return require_ours(s, s->has_table ? &s->in_use : &s->out_of_use);
 }
 
 /* ---- records ---- */
 
-enum dr_code sqlite_shard_add_record(struct sqs *x, const char *role, const char *columns,
-                                     const char *extra, struct dr_err *err)
+enum dr_code sqlite_shard_add_record(struct sqlite_shard *s, const char *role, const char *columns,
+                                     const char *extra)
 {
-    sqlite3_stmt *st = NULL;
-    DR_TRY(sqlite_prepare(x->n, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)", &st,
-                          err));
-    const char *text[] = {x->id->name,      role,    x->id->table, x->id->owner,
-                          x->id->operation, columns, extra};
-    for (int i = 0; i < 7; i++) {
-        (void)sqlite3_bind_text(st, i + 1, text[i], -1, SQLITE_STATIC);
+    const char *text[] = {s->id->name,      role,    s->id->table, s->id->owner,
+                          s->id->operation, columns, extra};
+    for (size_t i = 0; i < sizeof text / sizeof text[0]; i++) {
+        dr_sql_bind_text(&s->sql, text[i]);
     }
-    (void)sqlite3_bind_int64(st, 8, dr_wall_now());
-    return dr_sqlite_run(&x->n->sql, st, err);
+    dr_sql_bind_int(&s->sql, dr_wall_now());
+    return dr_sql_exec(&s->sql, "REPLACE INTO drover_shards VALUES(?, ?, ?, ?, ?, ?, ?, ?)");
 }
 
-static enum dr_code change_records(struct sqs *x, const char *text, const char *role,
-                                   struct dr_err *err)
+/* `change` is a DELETE or an UPDATE without its condition. */
+static enum dr_code change_record(struct sqlite_shard *s, const char *change, const char *role)
 {
-    sqlite3_stmt *st = NULL;
-    if (!x->has_tables) {
-        return DR_OK;
+    if (!s->has_tables) {
+        return s->sql.rc;
     }
-    DR_TRY(sqlite_prepare(x->n, text, &st, err));
-    (void)sqlite3_bind_text(st, 1, x->id->name, -1, SQLITE_STATIC);
-    (void)sqlite3_bind_text(st, 2, role, -1, SQLITE_STATIC);
-    return dr_sqlite_run(&x->n->sql, st, err);
-}
-
-enum dr_code sqlite_shard_drop_record(struct sqs *x, const char *role, struct dr_err *err)
-{
-    return change_records(x, "DELETE FROM drover_shards WHERE name = ? AND role = ?", role, err);
+    dr_sql_bind_text(&s->sql, s->id->name);
+    dr_sql_bind_text(&s->sql, role);
+    return dr_sql_exec(&s->sql, "%s WHERE name = ? AND role = ?", change);
 }
 
 /* ---- making ---- */
 
-/* One statement and nothing behind it: it comes from a user and must not bring others. */
-static enum dr_code run_one(struct sqlite_node *n, const char *text, json_t *texts,
-                            struct dr_err *err)
+/* Runs one statement of a user, which must not bring others. A mistake in it is reported as a
+ * mistake of reading it. */
+static enum dr_code run_definition(struct sqlite_shard *s, const char *text)
 {
     sqlite3_stmt *st = NULL;
-    const char *tail = NULL;
-    if (text == NULL) {
-        return dr_fail_nomem(err);
+    DR_TRY(text == NULL ? dr_fail_nomem(s->sql.err) : s->sql.rc);
+    const int got = sqlite3_prepare_v2(s->node->sql.db, text, -1, &st, NULL);
+    if (got != SQLITE_OK) {
+        return dr_sqlite_fail(&s->node->sql, got, "reading the statement", s->sql.err);
     }
-    int rc = sqlite3_prepare_v2(n->sql.db, text, -1, &st, &tail);
-    if (rc != SQLITE_OK) {
-        return dr_sqlite_fail(&n->sql, rc, "reading the statement", err);
-    }
-    enum dr_code code = DR_OK;
-    if (tail[strspn(tail, " \t\r\n;")] != '\0') {
-        code = dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
-                       tail);
-    }
-    for (bool is_row = st != NULL; code == DR_OK && is_row;) {
-        int last = sqlite3_column_count(st) - 1;
-        code = dr_sqlite_step(&n->sql, st, &is_row, err);
-        if (code == DR_OK && is_row && texts != NULL &&
-            sqlite3_column_type(st, last) != SQLITE_NULL &&
-            json_array_append_new(texts, json_string_nocheck(dr_sqlite_text(st, last))) != 0) {
-            code = dr_fail_nomem(err);
-        }
-    }
+    const bool is_empty = st == NULL;
     (void)sqlite3_finalize(st);
-    return code;
+    return is_empty ? DR_OK : dr_sql_exec(&s->sql, "%s", text);
 }
 
 enum dr_code sqlite_shard_connect(void *impl, struct dr_sqldb **out, struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
     DR_TRY(sqlite_node_find(impl, "main", &n, err));
-    DR_TRY(sqlite_node_open_loader(n, err));
     *out = n->db;
     return DR_OK;
 }
 
-static enum dr_code create_table(struct sqs *x, const char *columns, const char *extra,
-                                 const json_t *definition, struct dr_err *err)
+/* Refuses a table that could not be moved safely, while it is still empty. */
+static enum dr_code check_made(struct dr_sql_script *x, const char *name)
 {
+    const int64_t keys =
+        dr_sql_number(x, "SELECT count(*) FROM pragma_table_xinfo('%s') WHERE pk > 0", name);
+    const int64_t references =
+        dr_sql_number(x, "SELECT count(*) FROM pragma_foreign_key_list('%s')", name);
+    if (keys == 0) {
+        dr_sql_fail(x, DR_REFUSED,
+                    "the columns have no PRIMARY KEY: rows without one cannot be moved; add it");
+    } else if (keys > DR_KEY_PARTS_MAX) {
+        dr_sql_fail(x, DR_REFUSED, "the primary key has %" PRId64 " columns; %d are possible", keys,
+                    DR_KEY_PARTS_MAX);
+    } else if (references > 0) {
+        dr_sql_fail(x, DR_REFUSED,
+                    "the columns have foreign keys: what they refer to may be on another "
+                    "node; leave them out");
+    }
+    return x->rc;
+}
+
+static enum dr_code make(struct sqlite_shard *s, const char *columns, const char *extra,
+                         const json_t *definition)
+{
+    struct dr_sql_script *x = &s->sql;
+    bool is_foreign = s->in_use.is_there ? !s->in_use.is_ours : s->has_table;
+    if (is_foreign) {
+        return dr_sql_fail(x, DR_EXISTS,
+                           "%s: \"%s\" exists and is not on record as this table's shard",
+                           s->node->path, s->id->name);
+    }
+    if (s->has_table) {
+        bool is_same =
+            strcmp(s->in_use.columns, columns) == 0 && strcmp(s->in_use.extra, extra) == 0;
+        return is_same ? DR_OK
+                       : dr_sql_fail(x, DR_CONFLICT, "%s: \"%s\" exists with other columns",
+                                     s->node->path, s->id->name);
+    }
+    sqlite_shard_add_record(s, "shard", columns, extra);
     if (definition == NULL) {
-        return run_one(
-            x->n,
-            dr_arena_printf(x->a, "CREATE TABLE \"%s\" (%s\n) %s", x->id->name, columns, extra),
-            NULL, err);
+        DR_TRY(run_definition(
+            s, dr_sql_format(x, "CREATE TABLE \"%s\" (%s\n) %s", s->id->name, columns, extra)));
     }
     for (size_t i = 0; i < json_array_size(definition); i++) {
-        DR_TRY(run_one(x->n, json_string_value(json_array_get(definition, i)), NULL, err));
+        DR_TRY(run_definition(s, json_string_value(json_array_get(definition, i))));
     }
-    return DR_OK;
-}
-
-static enum dr_code ask_int(struct sqs *x, const char *text, int64_t *out, struct dr_err *err)
-{
-    return dr_sqlite_int(&x->n->sql, text, 0, out, err);
-}
-
-/* Refuses a table that could not be moved safely, while it is still empty. */
-static enum dr_code check_made(struct sqs *x, struct dr_err *err)
-{
-    int64_t keys = 0;
-    int64_t references = 0;
-    DR_TRY(
-        ask_int(x,
-                dr_arena_printf(x->a, "SELECT count(*) FROM pragma_table_xinfo('%s') WHERE pk > 0",
-                                x->id->name),
-                &keys, err));
-    DR_TRY(ask_int(
-        x, dr_arena_printf(x->a, "SELECT count(*) FROM pragma_foreign_key_list('%s')", x->id->name),
-        &references, err));
-    if (keys == 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "the columns have no PRIMARY KEY: rows without one cannot be moved; add it");
-    }
-    if (keys > DR_KEY_PARTS_MAX) {
-        return dr_fail(err, DR_REFUSED, "the primary key has %" PRId64 " columns; %d are possible",
-                       keys, DR_KEY_PARTS_MAX);
-    }
-    return references == 0
-               ? DR_OK
-               : dr_fail(err, DR_REFUSED,
-                         "the columns have foreign keys: what they refer to may be on another "
-                         "node; leave them out");
-}
-
-static enum dr_code make(struct sqs *x, const char *columns, const char *extra,
-                         const json_t *definition, struct dr_err *err)
-{
-    bool is_foreign = x->in_use.is_there ? !x->in_use.is_ours : x->has_table;
-    if (is_foreign) {
-        return dr_fail(err, DR_EXISTS,
-                       "%s: \"%s\" exists and is not on record as this table's shard", x->n->path,
-                       x->id->name);
-    }
-    if (x->has_table) {
-        bool is_same =
-            strcmp(x->in_use.columns, columns) == 0 && strcmp(x->in_use.extra, extra) == 0;
-        return is_same ? DR_OK
-                       : dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists with other columns",
-                                 x->n->path, x->id->name);
-    }
-    DR_TRY(sqlite_shard_add_record(x, "shard", columns, extra, err));
-    DR_TRY(create_table(x, columns, extra, definition, err));
-    return check_made(x, err);
+    return check_made(x, s->id->name);
 }
 
 enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
                                  const char *extra, const json_t *definition, struct dr_err *err)
 {
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_write(impl, id, true, &x, err));
-    return sqlite_shard_end(&x, make(&x, columns, extra, definition, err), err);
+    struct sqlite_shard s;
+    DR_TRY(sqlite_shard_begin_write(impl, id, true, &s, err));
+    return sqlite_shard_end(&s, make(&s, columns, extra, definition));
 }
 
 /* ---- dropping ---- */
 
-enum dr_code sqlite_shard_drop_capture(struct sqs *x, struct dr_err *err)
+enum dr_code sqlite_shard_drop_triggers(struct sqlite_shard *s, const char *prefix,
+                                        const char *events)
 {
-    if (x->logged.is_there && !x->logged.is_ours) {
-        return refuse_foreign(x, err);
+    for (const char *event = events; *event != '\0'; event++) {
+        dr_sql_exec(&s->sql, "DROP TRIGGER IF EXISTS \"%s%c_%s\"", prefix, *event, s->id->name);
     }
-    for (const char *when = "iudrq"; *when != '\0'; when++) {
-        DR_TRY(sqlite_shard_run(
-            x,
-            dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_LOG "%c_%s\"", *when,
-                            x->id->name),
-            err));
-    }
-    if (x->logged.is_there) {
-        DR_TRY(
-            sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE IF EXISTS \"%s\"", x->log), err));
-        DR_TRY(sqlite_shard_drop_record(x, "log", err));
-    }
-    return DR_OK;
+    return s->sql.rc;
 }
 
-static enum dr_code drop_form(struct sqs *x, bool is_held, struct dr_err *err)
+enum dr_code sqlite_shard_drop_capture(struct sqlite_shard *s)
 {
-    const struct sqlite_shard_record *record = is_held ? &x->out_of_use : &x->in_use;
-    const char *name = is_held ? x->held : x->id->name;
-    bool is_there = is_held ? x->has_held : x->has_table;
-    bool is_other_there = is_held ? x->has_table : x->has_held;
+    DR_TRY(s->logged.is_there ? require_ours(s, &s->logged) : DR_OK);
+    sqlite_shard_drop_triggers(s, SQLITE_SHARD_LOG, "iudrq");
+    if (s->logged.is_there) {
+        dr_sql_exec(&s->sql, "DROP TABLE IF EXISTS \"%s\"", s->log);
+        change_record(s, "DELETE FROM drover_shards", "log");
+    }
+    return s->sql.rc;
+}
+
+static enum dr_code drop_form(struct sqlite_shard *s, bool is_held)
+{
+    const struct sqlite_shard_record *record = is_held ? &s->out_of_use : &s->in_use;
+    bool is_there = is_held ? s->has_held : s->has_table;
+    bool is_other_there = is_held ? s->has_table : s->has_held;
     if (!is_there && !record->is_there) {
         return DR_OK;
     }
-    if (!record->is_ours) {
-        return refuse_foreign(x, err);
-    }
+    DR_TRY(require_ours(s, record));
     if (is_there) {
-        DR_TRY(sqlite_shard_run(x, dr_arena_printf(x->a, "DROP TABLE \"%s\"", name), err));
+        dr_sql_exec(&s->sql, "DROP TABLE \"%s\"", is_held ? s->held : s->id->name);
     }
     /* The log is of whichever form is left. */
     if (!is_other_there) {
-        DR_TRY(sqlite_shard_drop_capture(x, err));
+        sqlite_shard_drop_capture(s);
     }
-    return sqlite_shard_drop_record(x, is_held ? "held" : "shard", err);
+    return change_record(s, "DELETE FROM drover_shards", is_held ? "held" : "shard");
 }
 
 enum dr_code sqlite_shard_drop(void *impl, const struct dr_shard_id *id, bool is_held,
                                struct dr_err *err)
 {
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_write(impl, id, false, &x, err));
-    return sqlite_shard_end(&x, drop_form(&x, is_held, err), err);
+    struct sqlite_shard s;
+    DR_TRY(sqlite_shard_begin_write(impl, id, false, &s, err));
+    return sqlite_shard_end(&s, drop_form(&s, is_held));
 }
 
 /* ---- holding ---- */
 
 /* ALTER TABLE takes the triggers along: a fenced shard is still fenced when it comes back. */
-static enum dr_code change_form(struct sqs *x, bool is_on, struct dr_err *err)
+static enum dr_code change_form(struct sqlite_shard *s, bool is_on)
 {
-    const struct sqlite_shard_record *from = is_on ? &x->in_use : &x->out_of_use;
-    const struct sqlite_shard_record *to = is_on ? &x->out_of_use : &x->in_use;
-    bool is_there = is_on ? x->has_table : x->has_held;
-    bool is_done = is_on ? x->has_held : x->has_table;
-    const char *from_name = is_on ? x->id->name : x->held;
-    const char *to_name = is_on ? x->held : x->id->name;
+    struct dr_sql_script *x = &s->sql;
+    const struct sqlite_shard_record *from = is_on ? &s->in_use : &s->out_of_use;
+    const struct sqlite_shard_record *to = is_on ? &s->out_of_use : &s->in_use;
+    bool is_there = is_on ? s->has_table : s->has_held;
+    bool is_done = is_on ? s->has_held : s->has_table;
+    const char *from_name = is_on ? s->id->name : s->held;
+    const char *to_name = is_on ? s->held : s->id->name;
     if (!is_there) {
-        if (is_done) {
-            return to->is_ours ? DR_OK : refuse_foreign(x, err);
-        }
-        return dr_fail(err, DR_NOT_FOUND, "%s: there is no table \"%s\"", x->n->path, from_name);
+        return is_done ? require_ours(s, to)
+                       : dr_sql_fail(x, DR_NOT_FOUND, "%s: there is no table \"%s\"", s->node->path,
+                                     from_name);
     }
-    if (!from->is_ours) {
-        return refuse_foreign(x, err);
-    }
+    DR_TRY(require_ours(s, from));
     if (is_done || to->is_there) {
-        return dr_fail(err, DR_CONFLICT, "%s: \"%s\" exists already; drop one of the two",
-                       x->n->path, to_name);
+        return dr_sql_fail(x, DR_CONFLICT, "%s: \"%s\" exists already; drop one of the two",
+                           s->node->path, to_name);
     }
-    DR_TRY(sqlite_shard_run(
-        x, dr_arena_printf(x->a, "ALTER TABLE \"%s\" RENAME TO \"%s\"", from_name, to_name), err));
-    return change_records(x,
-                          is_on ? "UPDATE drover_shards SET role = 'held' WHERE name = ? "
-                                  "AND role = ?"
-                                : "UPDATE drover_shards SET role = 'shard' WHERE name = ? "
-                                  "AND role = ?",
-                          is_on ? "shard" : "held", err);
+    dr_sql_exec(x, "ALTER TABLE \"%s\" RENAME TO \"%s\"", from_name, to_name);
+    return is_on ? change_record(s, "UPDATE drover_shards SET role = 'held'", "shard")
+                 : change_record(s, "UPDATE drover_shards SET role = 'shard'", "held");
 }
 
 enum dr_code sqlite_shard_hold(void *impl, const struct dr_shard_id *id, bool is_on,
                                struct dr_err *err)
 {
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_write(impl, id, false, &x, err));
-    return sqlite_shard_end(&x, change_form(&x, is_on, err), err);
+    struct sqlite_shard s;
+    DR_TRY(sqlite_shard_begin_write(impl, id, false, &s, err));
+    return sqlite_shard_end(&s, change_form(&s, is_on));
 }
 
-/* ---- telling ---- */
-
-static enum dr_code tell(struct sqs *x, struct dr_shard_facts *out, struct dr_err *err)
-{
-    int64_t rows = 0;
-    int64_t log_rows = 0;
-    enum dr_code rc = DR_OK;
-    const char *name = x->has_table ? x->id->name : x->has_held ? x->held : NULL;
-    if (name != NULL) {
-        rc = ask_int(x, dr_arena_printf(x->a, "SELECT count(*) FROM \"%s\"", name), &rows, err);
-    }
-    if (rc == DR_OK && x->is_captured) {
-        rc = ask_int(x, dr_arena_printf(x->a, "SELECT count(*) FROM \"%s\"", x->log), &log_rows,
-                     err);
-    }
-    *out = (struct dr_shard_facts){
-        .exists = x->has_table,
-        .is_owned = x->in_use.is_there ? x->in_use.is_ours : !x->has_table && x->out_of_use.is_ours,
-        .is_captured = x->is_captured,
-        .is_fenced = x->is_fenced,
-        .is_held = x->has_held,
-        .rows = (uint64_t)rows,
-        .log_rows = (uint64_t)log_rows,
-    };
-    return rc;
-}
+/* ---- describing ---- */
 
 enum dr_code sqlite_shard_facts(void *impl, const struct dr_shard_id *id,
                                 struct dr_shard_facts *out, struct dr_err *err)
 {
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
-    return give_up(&x, tell(&x, out, err));
-}
-
-static bool copy_record(sqlite3_stmt *st, struct dr_arena *a, struct dr_shard_record *r)
-{
-    r->name = dr_arena_strdup(a, dr_sqlite_text(st, 0));
-    r->role = dr_arena_strdup(a, dr_sqlite_text(st, 1));
-    r->table = dr_arena_strdup(a, dr_sqlite_text(st, 2));
-    r->owner = dr_arena_strdup(a, dr_sqlite_text(st, 3));
-    r->operation = dr_arena_strdup(a, dr_sqlite_text(st, 4));
-    r->created_at = sqlite3_column_int64(st, 5);
-    r->exists = sqlite3_column_int(st, 6) != 0;
-    return r->name != NULL && r->role != NULL && r->table != NULL && r->owner != NULL &&
-           r->operation != NULL;
+    struct sqlite_shard s;
+    DR_TRY(sqlite_shard_begin_read(impl, id, &s, err));
+    *out = (struct dr_shard_facts){
+        .exists = s.has_table,
+        .is_owned = s.in_use.is_there ? s.in_use.is_ours : !s.has_table && s.out_of_use.is_ours,
+        .is_captured = s.is_captured,
+        .is_fenced = s.is_fenced,
+        .is_held = s.has_held,
+    };
+    if (s.has_table || s.has_held) {
+        out->rows =
+            dr_sql_count(&s.sql, "SELECT count(*) FROM \"%s\"", s.has_table ? id->name : s.held);
+    }
+    if (s.is_captured) {
+        out->log_rows = dr_sql_count(&s.sql, "SELECT count(*) FROM \"%s\"", s.log);
+    }
+    const enum dr_code rc = s.sql.rc;
+    sqlite_shard_close(&s);
+    return rc;
 }
 
 static enum dr_code list_records(struct sqlite_node *n, struct dr_arena *a,
                                  struct dr_shard_record **out, uint32_t *count_out,
                                  struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    int64_t room = 0;
-    DR_TRY(dr_sqlite_int(&n->sql, "SELECT count(*) FROM pragma_table_info('drover_shards')", 0,
-                         &room, err));
-    if (room == 0) {
-        return DR_OK;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, a, err);
+    if (dr_sql_number(&x, "SELECT count(*) FROM pragma_table_info('drover_shards')") == 0) {
+        return x.rc;
     }
-    enum dr_code rc = dr_sqlite_int(&n->sql, "SELECT count(*) FROM drover_shards", 0, &room, err);
-    room = room > RECORDS_MAX ? RECORDS_MAX : room;
-    struct dr_shard_record *r =
-        rc == DR_OK ? dr_arena_alloc(a, ((size_t)room + 1) * sizeof *r) : NULL;
-    if (rc == DR_OK) {
-        rc = sqlite_prepare(
-            n,
-            "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
-            "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
-            "role WHEN 'log' THEN '" SQLITE_SHARD_LOG "' WHEN 'held' THEN '" SQLITE_SHARD_HELD
-            "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
-            "name, role",
-            &st, err);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x,
+        "SELECT name, role, \"table\", owner, operation, created_at, EXISTS("
+        "SELECT 1 FROM sqlite_master m WHERE m.type = 'table' AND m.name = CASE "
+        "role WHEN 'log' THEN '" SQLITE_SHARD_LOG "' WHEN 'held' THEN '" SQLITE_SHARD_HELD
+        "' ELSE '' END || s.name COLLATE NOCASE) FROM drover_shards s ORDER BY "
+        "name, role LIMIT %d",
+        RECORDS_MAX);
+    DR_TRY(x.rc);
+    *out = dr_arena_alloc(a, (rows.count + 1) * sizeof **out);
+    *count_out = (uint32_t)rows.count;
+    for (size_t i = 0; i < rows.count; i++) {
+        (*out)[i] = (struct dr_shard_record){.name = dr_sql_cell(&rows, i, 0),
+                                             .role = dr_sql_cell(&rows, i, 1),
+                                             .table = dr_sql_cell(&rows, i, 2),
+                                             .owner = dr_sql_cell(&rows, i, 3),
+                                             .operation = dr_sql_cell(&rows, i, 4),
+                                             .created_at = rows.at[i][5].number,
+                                             .exists = rows.at[i][6].number != 0};
     }
-    uint32_t count = 0;
-    while (rc == DR_OK && (int64_t)count < room) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
-            break;
-        }
-        rc = copy_record(st, a, &r[count++]) ? DR_OK : dr_fail_nomem(err);
-    }
-    sqlite_done(st);
-    *out = rc == DR_OK ? r : NULL;
-    *count_out = rc == DR_OK ? count : 0;
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code sqlite_shard_records(void *impl, struct dr_arena *a, struct dr_shard_record **out,

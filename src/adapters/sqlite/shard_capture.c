@@ -1,215 +1,128 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The triggers that log changed keys or refuse writes. Creating them takes the file's write lock,
  * so a writer either has committed before or meets the trigger. */
-#include <string.h>
-
 #include "adapters/sqlite/shard_private.h"
 
 /* ---- capture ---- */
 
-/* "OLD.\"a\", OLD.\"b\"" for the key's columns. */
-static void add_key(struct dr_str *out, const struct sqlite_shard_shape *shape,
-                    const char *const *quoted, const char *prefix)
+/* The statement that logs the key of the row "OLD" or "NEW". */
+static const char *log_row(struct sqlite_shard *s, const char *row)
 {
-    for (uint32_t i = 0; i < shape->key_count; i++) {
-        dr_str_addf(out, "%s%s%s", i == 0 ? "" : ", ", prefix, quoted[shape->key[i]]);
+    struct dr_str text = {0};
+    dr_str_addf(&text, "INSERT INTO \"%s\"(%s) SELECT ", s->log, sqlite_shard_log_columns(s));
+    for (uint32_t i = 0; i < s->shape.key_count; i++) {
+        dr_str_addf(&text, "%s%s.%s", i == 0 ? "" : ", ", row, s->shape.key_quoted[i]);
     }
+    return dr_sql_keep(&s->sql, &text);
 }
 
-static void add_insert(struct dr_str *out, const struct sqs *x,
-                       const struct sqlite_shard_shape *shape)
+static void create_trigger(struct sqlite_shard *s, char letter, const char *event, const char *body)
 {
-    dr_str_addf(out, "INSERT INTO \"%s\"(", x->log);
-    for (uint32_t i = 0; i < shape->key_count; i++) {
-        dr_str_addf(out, "%sk%u", i == 0 ? "" : ", ", i);
-    }
-    dr_str_add(out, ") SELECT ");
+    dr_sql_exec(&s->sql, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" %s ON \"%s\" BEGIN %s; END",
+                letter, s->id->name, event, s->name, body);
 }
 
-static void begin_trigger(struct dr_str *out, const struct sqs *x, const char *table, char when,
-                          const char *event)
+static void log_changes(struct sqlite_shard *s)
 {
-    dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" AFTER %s ON \"%s\" BEGIN ", when,
-                x->id->name, event, table);
-}
-
-static void add_triggers(struct dr_str *out, const struct sqs *x, const char *table,
-                         const struct sqlite_shard_shape *shape, const char *const *quoted)
-{
-    begin_trigger(out, x, table, 'i', "INSERT");
-    add_insert(out, x, shape);
-    add_key(out, shape, quoted, "NEW.");
-    dr_str_add(out, "; END;");
-    begin_trigger(out, x, table, 'd', "DELETE");
-    add_insert(out, x, shape);
-    add_key(out, shape, quoted, "OLD.");
-    dr_str_add(out, "; END;");
-    begin_trigger(out, x, table, 'u', "UPDATE");
-    add_insert(out, x, shape);
-    add_key(out, shape, quoted, "OLD.");
-    dr_str_add(out, "; ");
-    add_insert(out, x, shape);
-    add_key(out, shape, quoted, "NEW.");
+    DR_AUTO(str) struct dr_str both = {0};
+    create_trigger(s, 'i', "AFTER INSERT", log_row(s, "NEW"));
+    create_trigger(s, 'd', "AFTER DELETE", log_row(s, "OLD"));
     /* A changed key logs both values. They are compared as bytes, which a collation may call equal.
      */
-    dr_str_add(out, " WHERE ");
-    for (uint32_t i = 0; i < shape->key_count; i++) {
-        const char *name = quoted[shape->key[i]];
-        dr_str_addf(out, "%sNEW.%s IS NOT OLD.%s COLLATE BINARY", i == 0 ? "" : " OR ", name, name);
+    dr_str_addf(&both, "%s; %s WHERE ", log_row(s, "OLD"), log_row(s, "NEW"));
+    for (uint32_t i = 0; i < s->shape.key_count; i++) {
+        const char *name = s->shape.key_quoted[i];
+        dr_str_addf(&both, "%sNEW.%s IS NOT OLD.%s COLLATE BINARY", i == 0 ? "" : " OR ", name,
+                    name);
     }
-    dr_str_add(out, "; END;");
-}
-
-/* "(\"u\" = NEW.\"u\") OR ...", a part for every unique index beside the primary key; empty where
- * there is none. One over an expression is left out. */
-static enum dr_code add_unique(struct dr_str *out, struct sqs *x, const char *table,
-                               struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    int64_t index = -1;
-    enum dr_code rc = sqlite_prepare(
-        x->n,
-        "SELECT l.seq, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i "
-        "WHERE l.\"unique\" AND l.origin <> 'pk' AND NOT EXISTS(SELECT 1 FROM "
-        "pragma_index_info(l.name) e WHERE e.name IS NULL) ORDER BY l.seq, i.seqno",
-        &st, err);
-    if (rc == DR_OK) {
-        (void)sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
-    }
-    while (rc == DR_OK) {
-        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
-            break;
-        }
-        bool is_same = sqlite3_column_int64(st, 0) == index;
-        const char *name = sqlite_quote(x->a, dr_sqlite_text(st, 1));
-        dr_str_add(out, is_same ? " AND " : index < 0 ? "(" : ") OR (");
-        dr_str_addf(out, "%s = NEW.%s", name, name);
-        index = sqlite3_column_int64(st, 0);
-    }
-    dr_str_add(out, index < 0 ? "" : ")");
-    sqlite_done(st);
-    return rc;
+    create_trigger(s, 'u', "AFTER UPDATE", both.data);
 }
 
 /* REPLACE deletes a row with a conflicting unique value without firing a trigger, so that row's key
- * is logged beforehand. An extra entry is harmless. */
-static enum dr_code add_thrown_out(struct dr_str *out, struct sqs *x, const char *table,
-                                   const struct sqlite_shard_shape *shape, struct dr_err *err)
+ * is logged beforehand. An extra entry is harmless. An index over an expression is left out. */
+static void log_displaced(struct sqlite_shard *s)
 {
-    DR_AUTO(str) struct dr_str where = {0};
-    DR_TRY(add_unique(&where, x, table, err));
-    for (int i = 0; where.len > 0 && i < 2; i++) {
-        dr_str_addf(out, "CREATE TRIGGER \"" SQLITE_SHARD_LOG "%c_%s\" BEFORE %s ON \"%s\" BEGIN ",
-                    i == 0 ? 'r' : 'q', x->id->name, i == 0 ? "INSERT" : "UPDATE", table);
-        add_insert(out, x, shape);
-        dr_str_addf(out, "%s FROM \"%s\" WHERE %s; END;", shape->key_columns, table,
-                    dr_str_text(&where));
+    DR_AUTO(str) struct dr_str body = {0};
+    dr_sql_bind_text(&s->sql, s->name);
+    const struct dr_sql_rows parts = dr_sql_query(
+        &s->sql, "SELECT l.seq, i.name FROM pragma_index_list(?1) l, pragma_index_info(l.name) i "
+                 "WHERE l.\"unique\" AND l.origin <> 'pk' AND NOT EXISTS(SELECT 1 FROM "
+                 "pragma_index_info(l.name) e WHERE e.name IS NULL) ORDER BY l.seq, i.seqno");
+    if (parts.count == 0) {
+        return;
     }
-    return DR_OK;
+    dr_str_addf(&body, "INSERT INTO \"%s\"(%s) SELECT %s FROM \"%s\" WHERE (", s->log,
+                sqlite_shard_log_columns(s), s->shape.key_columns, s->name);
+    for (size_t i = 0; i < parts.count; i++) {
+        const char *name = dr_sql_name(&s->sql, dr_sql_cell(&parts, i, 1));
+        if (i > 0) {
+            dr_str_add(&body,
+                       parts.at[i][0].number == parts.at[i - 1][0].number ? " AND " : ") OR (");
+        }
+        dr_str_addf(&body, "%s = NEW.%s", name, name);
+    }
+    dr_str_addc(&body, ')');
+    create_trigger(s, 'r', "BEFORE INSERT", body.data);
+    create_trigger(s, 'q', "BEFORE UPDATE", body.data);
 }
 
-/* Columns without a type: a key is kept as it is, byte by byte. */
-static void add_log_table(struct dr_str *out, const struct sqs *x,
-                          const struct sqlite_shard_shape *shape)
+static enum dr_code start_capture(struct sqlite_shard *s)
 {
-    dr_str_addf(out, "CREATE TABLE IF NOT EXISTS \"%s\"(id INTEGER PRIMARY KEY AUTOINCREMENT",
-                x->log);
-    for (uint32_t i = 0; i < shape->key_count; i++) {
-        dr_str_addf(out, ", k%u", i);
-    }
-    dr_str_add(out, ");");
-}
-
-static enum dr_code start_capture(struct sqs *x, struct dr_err *err)
-{
-    const char *name = NULL;
-    struct sqlite_shard_shape shape;
-    DR_AUTO(str) struct dr_str text = {0};
-    DR_TRY(sqlite_shard_thing(x, &name, err));
-    if (x->is_captured && x->logged.is_ours) {
+    DR_TRY(sqlite_shard_find_table(s));
+    if (s->is_captured && s->logged.is_ours) {
         return DR_OK;
     }
-    if (x->has_log && !x->logged.is_ours) {
-        return dr_fail(err, DR_EXISTS, "%s: \"%s\" exists and is not on record as this shard's log",
-                       x->n->path, x->log);
+    if (s->has_log && !s->logged.is_ours) {
+        return dr_sql_fail(&s->sql, DR_EXISTS,
+                           "%s: \"%s\" exists and is not on record as this shard's log",
+                           s->node->path, s->log);
     }
-    DR_TRY(sqlite_shard_read_shape(x->n, name, x->a, &shape, err));
-    DR_TRY(sqlite_shard_add_record(x, "log", "", "", err));
-    add_log_table(&text, x, &shape);
-    add_triggers(&text, x, name, &shape, shape.quoted);
-    DR_TRY(add_thrown_out(&text, x, name, &shape, err));
-    return sqlite_shard_run(x, dr_str_text(&text), err);
+    DR_TRY(sqlite_shard_read_shape(s, s->name));
+    sqlite_shard_add_record(s, "log", "", "");
+    /* Columns without a type: a key is kept as it is, byte by byte. */
+    dr_sql_exec(&s->sql,
+                "CREATE TABLE IF NOT EXISTS \"%s\"(id INTEGER PRIMARY KEY AUTOINCREMENT, %s)",
+                s->log, sqlite_shard_log_columns(s));
+    log_changes(s);
+    log_displaced(s);
+    return s->sql.rc;
 }
 
 enum dr_code sqlite_shard_capture(void *impl, const struct dr_shard_id *id, bool is_on,
                                   struct dr_err *err)
 {
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_write(impl, id, is_on, &x, err));
-    return sqlite_shard_end(&x, is_on ? start_capture(&x, err) : sqlite_shard_drop_capture(&x, err),
-                            err);
+    struct sqlite_shard s;
+    DR_TRY(sqlite_shard_begin_write(impl, id, is_on, &s, err));
+    return sqlite_shard_end(&s, is_on ? start_capture(&s) : sqlite_shard_drop_capture(&s));
 }
 
 /* ---- fence ---- */
 
-static enum dr_code drop_fence(struct sqs *x, struct dr_err *err)
-{
-    for (const char *when = "iud"; *when != '\0'; when++) {
-        DR_TRY(sqlite_shard_run(
-            x,
-            dr_arena_printf(x->a, "DROP TRIGGER IF EXISTS \"" SQLITE_SHARD_FENCE "%c_%s\"", *when,
-                            x->id->name),
-            err));
-    }
-    return DR_OK;
-}
-
-static enum dr_code make_fence(struct sqs *x, struct dr_err *err)
+static enum dr_code make_fence(struct sqlite_shard *s)
 {
     static const struct {
-        char when;
+        char letter;
         const char *event;
     } triggers[] = {{'i', "INSERT"}, {'u', "UPDATE"}, {'d', "DELETE"}};
-    const char *name = NULL;
-    DR_TRY(sqlite_shard_thing(x, &name, err));
-    if (x->is_fenced) {
-        return DR_OK;
+    DR_TRY(sqlite_shard_find_table(s));
+    for (size_t i = 0; !s->is_fenced && i < sizeof triggers / sizeof triggers[0]; i++) {
+        dr_sql_exec(&s->sql,
+                    "CREATE TRIGGER IF NOT EXISTS \"" SQLITE_SHARD_FENCE
+                    "%c_%s\" BEFORE %s ON \"%s\" WHEN NOT EXISTS (SELECT 1 FROM "
+                    "drover_pass) BEGIN SELECT RAISE(ABORT, 'drover: shard "
+                    "moved, ask the catalog'); END",
+                    triggers[i].letter, s->id->name, triggers[i].event, s->name);
     }
-    for (size_t i = 0; i < sizeof triggers / sizeof triggers[0]; i++) {
-        DR_TRY(sqlite_shard_run(
-            x,
-            dr_arena_printf(x->a,
-                            "CREATE TRIGGER IF NOT EXISTS \"" SQLITE_SHARD_FENCE
-                            "%c_%s\" BEFORE %s ON \"%s\" WHEN NOT EXISTS (SELECT 1 FROM "
-                            "drover_pass) BEGIN SELECT RAISE(ABORT, 'drover: shard "
-                            "moved, ask the catalog'); END",
-                            triggers[i].when, x->id->name, triggers[i].event, name),
-            err));
-    }
-    return DR_OK;
+    return s->sql.rc;
 }
 
-static enum dr_code stop_fence(struct sqs *x, struct dr_err *err)
+static enum dr_code stop_fence(struct sqlite_shard *s)
 {
-    const char *name = NULL;
-    if (!x->has_table && !x->has_held) {
+    if (!s->has_table && !s->has_held) {
         return DR_OK; /* its triggers went with it */
     }
-    DR_TRY(sqlite_shard_thing(x, &name, err));
-    return drop_fence(x, err);
-}
-
-/* Reads only, so that removing a fence that was never set does not wait for a writer. */
-static enum dr_code look_for_fence(void *impl, const struct dr_shard_id *id, bool *is_up,
-                                   struct dr_err *err)
-{
-    struct sqs x;
-    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
-    *is_up = x.is_fenced;
-    (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
-    return DR_OK;
+    DR_TRY(sqlite_shard_find_table(s));
+    return sqlite_shard_drop_triggers(s, SQLITE_SHARD_FENCE, "iud");
 }
 
 static void set_wait(struct sqlite_store *s, dr_mono_ms ms)
@@ -227,20 +140,21 @@ static void set_wait(struct sqlite_store *s, dr_mono_ms ms)
 enum dr_code sqlite_shard_fence(void *impl, const struct dr_shard_id *id, bool is_on,
                                 uint32_t wait_ms, struct dr_err *err)
 {
-    struct sqs x;
-    struct sqlite_store *s = impl;
-    bool is_up = false;
+    struct sqlite_shard s;
     dr_mono_ms until = dr_mono_now() + wait_ms;
-    DR_TRY(look_for_fence(impl, id, &is_up, err));
+    /* Reads first, so that removing a fence that was never set does not wait for a writer. */
+    DR_TRY(sqlite_shard_begin_read(impl, id, &s, err));
+    const bool is_up = s.is_fenced;
+    sqlite_shard_close(&s);
     if (!is_on && !is_up) {
         return DR_OK;
     }
-    set_wait(s, wait_ms);
-    enum dr_code rc = sqlite_shard_begin_write(impl, id, is_on, &x, err);
+    set_wait(impl, wait_ms);
+    enum dr_code rc = sqlite_shard_begin_write(impl, id, is_on, &s, err);
     if (rc == DR_OK) {
-        set_wait(s, until - dr_mono_now());
-        rc = sqlite_shard_end(&x, is_on ? make_fence(&x, err) : stop_fence(&x, err), err);
+        set_wait(impl, until - dr_mono_now());
+        rc = sqlite_shard_end(&s, is_on ? make_fence(&s) : stop_fence(&s));
     }
-    set_wait(s, SQLITE_BUSY_MS);
+    set_wait(impl, SQLITE_BUSY_MS);
     return rc;
 }

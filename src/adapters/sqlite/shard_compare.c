@@ -15,16 +15,39 @@ struct digest_sum {
     uint64_t sum_low, sum_high, xor_low, xor_high, rows;
 };
 
+/* Adds up the rows of a statement whose last columns are those of the table. */
+struct summing {
+    struct sqlite_statement rows;
+    int first;
+    uint32_t count;
+    struct dr_value *value;
+    struct dr_str text; /* of the last row */
+};
+
+static void dr_auto_summing(struct summing *m)
+{
+    sqlite_done(m->rows.st);
+    dr_str_fini(&m->text);
+}
+
+/* Takes the shard's next statement. */
+static struct summing start_summing(struct sqlite_shard *s, uint32_t first)
+{
+    const uint32_t count = s->shape.column_count;
+    return (struct summing){.rows = sqlite_statement(s->node, &s->sql),
+                            .first = (int)first,
+                            .count = count,
+                            .value = dr_arena_alloc(s->sql.arena, count * sizeof(struct dr_value))};
+}
+
 /* Row hashes are combined by sum and by XOR, which ignore order. XOR alone would cancel equal rows.
  */
-static enum dr_code add_row(struct sqlite_node *n, sqlite3_stmt *st, int first,
-                            struct dr_value *value, uint32_t count, struct dr_str *row,
-                            struct digest_sum *out, struct dr_err *err)
+static enum dr_code add_row(struct summing *m, struct digest_sum *out)
 {
-    DR_TRY(sqlite_shard_read_values(n, st, first, count, value, err));
-    dr_str_clear(row);
-    dr_values_encode(value, count, row);
-    XXH128_hash_t h = XXH3_128bits(row->data, row->len);
+    DR_TRY(sqlite_read(&m->rows, m->first, m->count, m->value));
+    dr_str_clear(&m->text);
+    dr_values_encode(m->value, m->count, &m->text);
+    XXH128_hash_t h = XXH3_128bits(m->text.data, m->text.len);
     out->sum_low += h.low64;
     out->sum_high += h.high64;
     out->xor_low ^= h.low64;
@@ -33,330 +56,198 @@ static enum dr_code add_row(struct sqlite_node *n, sqlite3_stmt *st, int first,
     return DR_OK;
 }
 
-static enum dr_code sum_rows(struct sqs *x, const struct sqlite_shard_shape *shape,
-                             struct digest_sum *out, struct dr_err *err)
+static enum dr_code sum_rows(struct sqlite_shard *s, uint32_t first, uint64_t rows_max,
+                             struct digest_sum *out)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    DR_AUTO(str) struct dr_str row = {0};
-    struct dr_value *value = dr_arena_alloc(x->a, shape->column_count * sizeof *value);
-    const char *text = dr_arena_printf(x->a, "SELECT %s FROM %s", shape->columns, shape->table);
-    enum dr_code rc = sqlite_prepare(x->n, text, &st, err);
-    while (rc == DR_OK) {
-        rc = dr_sqlite_step(&x->n->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
-            break;
-        }
-        rc = add_row(x->n, st, 0, value, shape->column_count, &row, out, err);
+    DR_AUTO(summing) struct summing m = start_summing(s, first);
+    while (out->rows < rows_max && sqlite_next(&m.rows)) {
+        DR_TRY(add_row(&m, out));
     }
-    sqlite_done(st);
-    return rc;
+    return s->sql.rc;
+}
+
+/* On success, close the shard. */
+static enum dr_code open_table(void *impl, const struct dr_shard_id *id, struct sqlite_shard *s,
+                               struct dr_err *err)
+{
+    DR_TRY(sqlite_shard_begin_read(impl, id, s, err));
+    sqlite_shard_find_table(s);
+    const enum dr_code rc = sqlite_shard_read_shape(s, s->name);
+    return rc == DR_OK ? DR_OK : sqlite_shard_end(s, rc);
 }
 
 enum dr_code sqlite_shard_digest(void *impl, const struct dr_shard_id *id,
                                  struct dr_shard_digest *out, struct dr_err *err)
 {
-    struct sqs x;
-    struct sqlite_shard_shape shape;
+    struct sqlite_shard s;
     struct digest_sum sum = {0};
-    const char *name = NULL;
-    DR_TRY(sqlite_shard_begin_read(impl, id, &x, err));
-    enum dr_code rc = sqlite_shard_thing(&x, &name, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_read_shape(x.n, name, x.a, &shape, err);
-    }
-    if (rc == DR_OK) {
-        rc = sum_rows(&x, &shape, &sum, err);
-    }
-    if (rc == DR_OK) {
-        out->rows = sum.rows;
-        (void)snprintf(out->text, sizeof out->text,
-                       "%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, sum.sum_high,
-                       sum.sum_low, sum.xor_high, sum.xor_low);
-    }
-    (void)sqlite_shard_end(&x, DR_STOPPED, NULL);
-    return rc;
+    DR_TRY(open_table(impl, id, &s, err));
+    dr_str_addf(&s.sql.text, "SELECT %s FROM %s", s.shape.columns, s.shape.table);
+    const enum dr_code rc = sum_rows(&s, 0, UINT64_MAX, &sum);
+    sqlite_shard_close(&s);
+    DR_TRY(rc);
+    out->rows = sum.rows;
+    (void)snprintf(out->text, sizeof out->text,
+                   "%016" PRIx64 "%016" PRIx64 "%016" PRIx64 "%016" PRIx64, sum.sum_high,
+                   sum.sum_low, sum.xor_high, sum.xor_low);
+    return DR_OK;
 }
 
 /* ---- comparing range by range ---- */
 
 struct comparing {
-    struct sqs from;
-    const char *name; /* of the source's table, unquoted */
+    struct sqlite_shard from;
     void *const *target;
     uint32_t target_count;
-    struct sqlite_shard_shape shape;
     const struct dr_budget *budget;
-    const struct dr_cursor *cursor; /* behind which the range begins */
-    struct dr_str last;             /* key of the range's last row, encoded */
-    bool is_end;                    /* there is no last row: the range is open upwards */
-    uint64_t rows, bytes;
-    struct digest_sum sum; /* of the source */
+    struct dr_cursor *cursor; /* after which the range begins */
+    struct dr_str last;       /* key of the range's last row, encoded */
+    bool is_end;              /* there is no last row: the range is open upwards */
+    struct digest_sum sum;    /* of the source */
 };
 
-/* " WHERE (keys) > (...) AND (keys) <= (...)": the range; while the source is read its end is not
- * known yet, so `is_open`. The values that are to be bound go to `at`. */
-static enum dr_code print_range(const struct comparing *c, const char *keys, bool is_open,
-                                struct dr_str *text, struct dr_value *at, uint32_t *count_out,
-                                struct dr_err *err)
+/* While the source is first read, the range has no last row yet. */
+static void add_range(const struct comparing *c, struct dr_sql_script *x, const char *keys)
 {
-    uint32_t low = 0;
-    uint32_t high = 0;
-    enum dr_code rc = DR_OK;
-    if (c->cursor->len > 0) {
-        rc = dr_values_decode(c->cursor->data, c->cursor->len, at, DR_KEY_PARTS_MAX, &low, err);
-        if (rc == DR_OK && low != c->shape.key_count) {
-            rc = dr_fail(err, DR_CORRUPT, "the cursor of a comparison does not fit the key");
-        }
-        dr_str_addf(text, " WHERE (%s) > (", keys);
-        sqlite_shard_add_marks(text, low);
-        dr_str_addc(text, ')');
+    const uint32_t parts =
+        sqlite_shard_add_bound(x, "WHERE", keys, ">", c->cursor->data, c->cursor->len);
+    if (c->cursor->len > 0 && parts != c->from.shape.key_count) {
+        dr_sql_fail(x, DR_CORRUPT, "the cursor of a comparison does not fit the key");
     }
-    if (rc == DR_OK && !is_open) {
-        rc = dr_values_decode(c->last.data, c->last.len, at + low, DR_KEY_PARTS_MAX, &high, err);
-        dr_str_addf(text, " %s (%s) <= (", low > 0 ? "AND" : "WHERE", keys);
-        sqlite_shard_add_marks(text, high);
-        dr_str_addc(text, ')');
-    }
-    *count_out = low + high;
-    return rc;
-}
-
-static enum dr_code bind_range(struct sqlite_node *n, const struct dr_str *text,
-                               const struct dr_value *at, uint32_t count, sqlite3_stmt **out,
-                               struct dr_err *err)
-{
-    DR_TRY(sqlite_prepare(n, dr_str_text(text), out, err));
-    for (uint32_t i = 0; i < count; i++) {
-        DR_TRY(sqlite_bind(n, *out, (int)i + 1, &at[i], err));
-    }
-    return DR_OK;
+    sqlite_shard_add_bound(x, parts > 0 ? "AND" : "WHERE", keys, "<=", c->last.data,
+                           c->is_end ? 0 : c->last.len);
 }
 
 /* The keys, then all columns. */
-static enum dr_code start_range(const struct comparing *c, struct sqlite_node *n, const char *table,
-                                bool is_open, sqlite3_stmt **out, struct dr_err *err)
+static void select_range(const struct comparing *c, struct sqlite_shard *s)
 {
-    struct dr_value at[2 * DR_KEY_PARTS_MAX];
-    uint32_t count = 0;
-    DR_AUTO(str) struct dr_str text = {0};
-    *out = NULL;
-    dr_str_addf(&text, "SELECT %s, %s FROM %s", c->shape.key_columns, c->shape.columns, table);
-    DR_TRY(print_range(c, c->shape.key_columns, is_open, &text, at, &count, err));
-    dr_str_addf(&text, " ORDER BY %s", c->shape.key_columns);
-    return bind_range(n, &text, at, count, out, err);
-}
-
-static enum dr_code note_key(struct comparing *c, sqlite3_stmt *st, struct dr_err *err)
-{
-    DR_TRY(sqlite_shard_note_key(&c->from, st, c->shape.key_count, &c->last, err));
-    return c->last.len <= DR_CURSOR_BYTES_MAX
-               ? DR_OK
-               : dr_fail(err, DR_UNSUPPORTED, "%s: a primary key of \"%s\" is longer than %d",
-                         c->from.n->path, c->from.id->name, DR_CURSOR_BYTES_MAX);
+    const struct sqlite_shard_shape *shape = &s->shape;
+    dr_str_addf(&s->sql.text, "SELECT %s, %s FROM %s", shape->key_columns, shape->columns,
+                shape->table);
+    add_range(c, &s->sql, shape->key_columns);
+    dr_str_addf(&s->sql.text, " ORDER BY %s", shape->key_columns);
 }
 
 /* The next rows of the source: their sum, and the key of the last one. */
-static enum dr_code sum_source(struct comparing *c, struct dr_err *err)
+static enum dr_code sum_source(struct comparing *c)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    DR_AUTO(str) struct dr_str row = {0};
-    dr_mono_ms until = dr_mono_now() + (dr_mono_ms)c->budget->ms_max;
-    struct dr_value *value = dr_arena_alloc(c->from.a, c->shape.column_count * sizeof *value);
-    enum dr_code rc = start_range(c, c->from.n, c->shape.table, true, &st, err);
-    while (rc == DR_OK && !sqlite_shard_is_spent(c->budget, c->rows, c->bytes, until)) {
-        rc = dr_sqlite_step(&c->from.n->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
-            c->is_end = rc == DR_OK;
+    struct sqlite_shard *s = &c->from;
+    const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)c->budget->ms_max;
+    uint64_t bytes = 0;
+    select_range(c, s);
+    DR_AUTO(summing) struct summing m = start_summing(s, s->shape.key_count);
+    while (!sqlite_shard_is_spent(c->budget, c->sum.rows, bytes, until)) {
+        c->is_end = !sqlite_next(&m.rows);
+        if (c->is_end) {
             break;
         }
-        rc = note_key(c, st, err);
-        if (rc == DR_OK) {
-            rc = add_row(c->from.n, st, (int)c->shape.key_count, value, c->shape.column_count, &row,
-                         &c->sum, err);
-        }
-        c->bytes += row.len;
-        c->rows++;
+        DR_TRY(sqlite_shard_note_key(s, &m.rows, &c->last));
+        DR_TRY(sqlite_shard_check_length(s, &c->last));
+        DR_TRY(add_row(&m, &c->sum));
+        bytes += m.text.len;
     }
-    sqlite_done(st);
-    return rc;
+    return s->sql.rc;
 }
 
-/* The same range of a target; one row more than the source has is enough to know. */
-static enum dr_code sum_target(const struct comparing *c, struct sqs *to, const char *table,
-                               struct digest_sum *out, struct dr_err *err)
+/* Opens a target, which must have the source's columns, and selects the range there. On success,
+ * close it. */
+static enum dr_code open_target(const struct comparing *c, void *impl, struct sqlite_shard *to,
+                                struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = true;
-    DR_AUTO(str) struct dr_str row = {0};
-    struct dr_value *value = dr_arena_alloc(to->a, c->shape.column_count * sizeof *value);
-    enum dr_code rc = start_range(c, to->n, table, c->is_end, &st, err);
-    while (rc == DR_OK && is_row && out->rows <= c->rows) {
-        rc = dr_sqlite_step(&to->n->sql, st, &is_row, err);
-        if (rc == DR_OK && is_row) {
-            rc = add_row(to->n, st, (int)c->shape.key_count, value, c->shape.column_count, &row,
-                         out, err);
-        }
+    DR_TRY(open_table(impl, c->from.id, to, err));
+    if (strcmp(to->shape.columns, c->from.shape.columns) != 0 ||
+        strcmp(to->shape.key_columns, c->from.shape.key_columns) != 0) {
+        return sqlite_shard_end(to,
+                                dr_fail(err, DR_CONFLICT, "%s: \"%s\" has other columns than in %s",
+                                        to->node->path, c->from.id->name, c->from.node->path));
     }
-    sqlite_done(st);
-    return rc;
-}
-
-/* A target and its table, which has to be of the source's columns. On success sqlite_shard_end()
- * follows. */
-static enum dr_code open_target(const struct comparing *c, void *impl, struct sqs *to,
-                                struct sqlite_shard_shape *shape, struct dr_err *err)
-{
-    const char *name = NULL;
-    DR_TRY(sqlite_shard_begin_read(impl, c->from.id, to, err));
-    enum dr_code rc = sqlite_shard_thing(to, &name, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_read_shape(to->n, name, to->a, shape, err);
-    }
-    if (rc == DR_OK && (strcmp(shape->columns, c->shape.columns) != 0 ||
-                        strcmp(shape->key_columns, c->shape.key_columns) != 0)) {
-        rc = dr_fail(err, DR_CONFLICT, "%s: \"%s\" has other columns than in %s", to->n->path,
-                     c->from.id->name, c->from.n->path);
-    }
-    if (rc != DR_OK) {
-        (void)sqlite_shard_end(to, DR_STOPPED, NULL);
-    }
-    return rc;
-}
-
-static enum dr_code compare_target(const struct comparing *c, void *impl, bool *same_out,
-                                   struct dr_err *err)
-{
-    struct sqs to;
-    struct sqlite_shard_shape shape;
-    struct digest_sum sum = {0};
-    DR_TRY(open_target(c, impl, &to, &shape, err));
-    enum dr_code rc = sum_target(c, &to, shape.table, &sum, err);
-    *same_out = memcmp(&sum, &c->sum, sizeof sum) == 0;
-    (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
-    return rc;
-}
-
-struct dr_str sqlite_print_key(const void *data, size_t bytes)
-{
-    struct dr_value key[DR_KEY_PARTS_MAX];
-    uint32_t count = 0;
-    struct dr_str text;
-    dr_str_init(&text);
-    if (bytes > 0 && dr_values_decode(data, bytes, key, DR_KEY_PARTS_MAX, &count, NULL) == DR_OK) {
-        for (uint32_t i = 0; i < count; i++) {
-            dr_str_add(&text, i == 0 ? "(" : ", ");
-            dr_value_print(&key[i], &text);
-        }
-        dr_str_addc(&text, ')');
-    }
-    return text;
-}
-
-/* The log's columns have no collation of their own; keys are ordered by the table's. */
-static void print_log_keys(const struct comparing *c, const char *table, struct dr_str *out)
-{
-    for (uint32_t i = 0; i < c->shape.key_count; i++) {
-        const char *collation = NULL;
-        const char *column = c->shape.name[c->shape.key[i]];
-        if (sqlite3_table_column_metadata(c->from.n->sql.db, NULL, table, column, NULL, &collation,
-                                          NULL, NULL, NULL) != SQLITE_OK ||
-            collation == NULL) {
-            collation = "BINARY";
-        }
-        dr_str_addf(out, "%sk%u COLLATE \"%s\"", i == 0 ? "" : ", ", i, collation);
-    }
-}
-
-/* Rows of a statement that gives the key's parts first: the key as bytes, and a hash of what is
- * behind it. */
-static enum dr_code take_rows(const struct comparing *c, struct sqlite_node *n, sqlite3_stmt *st,
-                              uint32_t columns, struct dr_shard_rows *out, struct dr_err *err)
-{
-    bool is_row = true;
-    uint32_t keys = c->shape.key_count;
-    DR_AUTO(str) struct dr_str text = {0};
-    struct dr_value *value = dr_arena_alloc(c->from.a, (keys + columns) * sizeof *value);
-    enum dr_code rc = DR_OK;
-    while (is_row && out->count <= DR_SHARD_ROWS_MAX) {
-        DR_TRY(dr_sqlite_step(&n->sql, st, &is_row, err));
-        if (!is_row) {
-            break;
-        }
-        rc = sqlite_shard_read_values(n, st, 0, keys + columns, value, err);
-        dr_str_clear(&text);
-        dr_values_encode(value, keys, &text);
-        size_t key_bytes = text.len;
-        dr_values_encode(value + keys, columns, &text);
-        DR_TRY(rc);
-        dr_shard_rows_add(out, text.data, key_bytes,
-                          XXH3_64bits(text.data + key_bytes, text.len - key_bytes));
-    }
+    select_range(c, to);
     return DR_OK;
 }
 
-/* Keys in the log that are in the range. */
-static enum dr_code read_log(const struct comparing *c, const char *table,
-                             struct dr_shard_rows *out, struct dr_err *err)
+static enum dr_code compare_target(const struct comparing *c, void *impl, bool *is_same_out,
+                                   struct dr_err *err)
 {
-    struct dr_value at[2 * DR_KEY_PARTS_MAX];
-    uint32_t count = 0;
-    sqlite3_stmt *st = NULL;
-    DR_AUTO(str) struct dr_str text = {0};
+    struct sqlite_shard to;
+    struct digest_sum sum = {0};
+    DR_TRY(open_target(c, impl, &to, err));
+    /* One row more than the source has is enough to know. */
+    const enum dr_code rc = sum_rows(&to, to.shape.key_count, c->sum.rows + 1, &sum);
+    *is_same_out = memcmp(&sum, &c->sum, sizeof sum) == 0;
+    sqlite_shard_close(&to);
+    return rc;
+}
+
+/* Selects the keys in the log that are in the range. Its columns have no collation of their own;
+ * keys are ordered by the table's. */
+static void select_log(struct comparing *c)
+{
+    struct sqlite_shard *s = &c->from;
     DR_AUTO(str) struct dr_str keys = {0};
-    if (!c->from.has_log) {
-        return DR_OK;
+    for (uint32_t i = 0; i < s->shape.key_count; i++) {
+        const char *collation = NULL;
+        if (sqlite3_table_column_metadata(s->node->sql.db, NULL, s->name, s->shape.key_name[i],
+                                          NULL, &collation, NULL, NULL, NULL) != SQLITE_OK ||
+            collation == NULL) {
+            collation = "BINARY";
+        }
+        dr_str_addf(&keys, "%sk%u COLLATE \"%s\"", i == 0 ? "" : ", ", i, collation);
     }
-    print_log_keys(c, table, &keys);
-    dr_str_add(&text, "SELECT DISTINCT ");
-    for (uint32_t i = 0; i < c->shape.key_count; i++) {
-        dr_str_addf(&text, "%sk%u", i == 0 ? "" : ", ", i);
-    }
-    dr_str_addf(&text, " FROM \"%s\"", c->from.log);
-    enum dr_code rc = print_range(c, dr_str_text(&keys), c->is_end, &text, at, &count, err);
-    if (rc == DR_OK) {
-        rc = bind_range(c->from.n, &text, at, count, &st, err);
-    }
-    if (rc == DR_OK) {
-        rc = take_rows(c, c->from.n, st, 0, out, err);
-    }
-    sqlite_done(st);
-    return rc;
+    dr_str_addf(&s->sql.text, "SELECT DISTINCT %s FROM \"%s\"", sqlite_shard_log_columns(s),
+                s->log);
+    add_range(c, &s->sql, keys.data);
 }
 
-static enum dr_code read_rows(const struct comparing *c, struct sqlite_node *n, const char *table,
-                              struct dr_shard_rows *out, struct dr_err *err)
+static enum dr_code list_rows(struct sqlite_shard *s, struct dr_shard_rows *out)
 {
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = start_range(c, n, table, c->is_end, &st, err);
-    if (rc == DR_OK) {
-        rc = take_rows(c, n, st, c->shape.column_count, out, err);
-    }
-    sqlite_done(st);
-    return rc;
-}
-
-static enum dr_code read_target(const struct comparing *c, void *impl, struct dr_shard_rows *out,
-                                struct dr_err *err)
-{
-    struct sqs to;
-    struct sqlite_shard_shape shape;
-    DR_TRY(open_target(c, impl, &to, &shape, err));
-    enum dr_code rc = read_rows(c, to.n, shape.table, out, err);
-    (void)sqlite_shard_end(&to, DR_STOPPED, NULL);
-    return rc;
+    return sqlite_span_hash_rows(s, DR_SHARD_ROWS_MAX + 1, NULL, out);
 }
 
 static enum dr_code read_side(void *arg, uint32_t side, struct dr_shard_rows *out,
                               struct dr_err *err)
 {
-    const struct comparing *c = arg;
+    struct comparing *c = arg;
+    struct sqlite_shard to;
     if (side == 0) {
-        return read_rows(c, c->from.n, c->shape.table, out, err);
+        select_range(c, &c->from);
+        return list_rows(&c->from, out);
     }
-    return side <= c->target_count ? read_target(c, c->target[side - 1], out, err)
-                                   : read_log(c, c->name, out, err);
+    if (side > c->target_count) {
+        if (!c->from.has_log) {
+            return DR_OK;
+        }
+        select_log(c);
+        return list_rows(&c->from, out);
+    }
+    DR_TRY(open_target(c, c->target[side - 1], &to, err));
+    const enum dr_code rc = list_rows(&to, out);
+    sqlite_shard_close(&to);
+    return rc;
+}
+
+static enum dr_code compare_range(struct comparing *c, struct dr_shard_compared *out,
+                                  struct dr_err *err)
+{
+    bool is_same = true;
+    bool is_logged = false;
+    DR_TRY(sum_source(c));
+    sqlite_end_read(c->from.node);
+    for (uint32_t i = 0; is_same && i < c->target_count; i++) {
+        DR_TRY(compare_target(c, c->target[i], &is_same, err));
+    }
+    if (!is_same && c->sum.rows <= DR_SHARD_ROWS_MAX) {
+        DR_TRY(dr_shard_rows_are_late(read_side, c, c->target_count, DR_SHARD_ROWS_MAX,
+                                      c->from.sql.arena, &is_logged, err));
+    }
+    *out = (struct dr_shard_compared){
+        .rows = c->sum.rows, .is_different = !is_same, .is_logged = is_logged, .is_end = c->is_end};
+    struct dr_str after = sqlite_print_key(c->cursor->data, c->cursor->len);
+    struct dr_str upto = sqlite_print_key(c->last.data, c->is_end ? 0 : c->last.len);
+    dr_shard_name_range(&after, &upto, out);
+    if (is_same || is_logged) {
+        sqlite_shard_move_cursor(c->cursor, &c->last);
+    }
+    return DR_OK;
 }
 
 enum dr_code sqlite_shard_compare(void *source, void *const *target, uint32_t target_count,
@@ -364,39 +255,11 @@ enum dr_code sqlite_shard_compare(void *source, void *const *target, uint32_t ta
                                   struct dr_cursor *cursor, struct dr_shard_compared *out,
                                   struct dr_err *err)
 {
-    bool is_same = true;
-    bool is_logged = false;
     struct comparing c = {
         .target = target, .target_count = target_count, .budget = budget, .cursor = cursor};
-    DR_TRY(sqlite_shard_begin_read(source, id, &c.from, err));
-    dr_str_init(&c.last);
-    enum dr_code rc = sqlite_shard_thing(&c.from, &c.name, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_read_shape(c.from.n, c.name, c.from.a, &c.shape, err);
-    }
-    if (rc == DR_OK) {
-        rc = sum_source(&c, err);
-    }
-    sqlite_end_read(c.from.n);
-    for (uint32_t i = 0; rc == DR_OK && is_same && i < target_count; i++) {
-        rc = compare_target(&c, target[i], &is_same, err);
-    }
-    if (rc == DR_OK && !is_same && c.rows <= DR_SHARD_ROWS_MAX) {
-        rc = dr_shard_rows_are_late(read_side, &c, target_count, DR_SHARD_ROWS_MAX, c.from.a,
-                                    &is_logged, err);
-    }
-    if (rc == DR_OK) {
-        *out = (struct dr_shard_compared){
-            .rows = c.rows, .is_different = !is_same, .is_logged = is_logged, .is_end = c.is_end};
-        struct dr_str after = sqlite_print_key(cursor->data, cursor->len);
-        struct dr_str upto = sqlite_print_key(c.last.data, c.is_end ? 0 : c.last.len);
-        dr_shard_name_range(&after, &upto, out);
-        if ((is_same || is_logged) && c.last.len > 0) {
-            memcpy(cursor->data, c.last.data, c.last.len);
-            cursor->len = (uint32_t)c.last.len;
-        }
-    }
+    DR_TRY(open_table(source, id, &c.from, err));
+    const enum dr_code rc = compare_range(&c, out, err);
     dr_str_fini(&c.last);
-    (void)sqlite_shard_end(&c.from, DR_STOPPED, NULL);
+    sqlite_shard_close(&c.from);
     return rc;
 }

@@ -3,7 +3,7 @@
  * of it. Every call is one transaction, so nothing half made is ever seen.
  *
  * Names in the file: the shard's table NAME or, held, drover_held_NAME; its log drover_log_NAME;
- * triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or q, see
+ * triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or x, see
  * shard_capture.c). A trigger of the fence lets
  * writes pass while drover_pass has a row: only drover puts one there, and takes it away before its
  * transaction ends, so nobody else ever sees it. */
@@ -19,12 +19,24 @@
 struct sqlite_shard_record {
     bool is_there;
     bool is_ours; /* of the asked owner */
-    const char *owner, *operation, *columns, *extra;
+    const char *operation, *columns, *extra;
 };
 
-struct sqs {
-    struct sqlite_node *n;
-    struct dr_arena *a;
+/* How rows of the shard are read, found and put, as of its table now. */
+struct sqlite_shard_shape {
+    uint32_t column_count; /* stored ones: generated columns come by themselves */
+    uint32_t key_count;
+    const char *columns; /* quoted, with commas */
+    const char *key_columns;
+    const char *table; /* quoted */
+    const char *key_name[DR_KEY_PARTS_MAX];
+    const char *key_quoted[DR_KEY_PARTS_MAX];
+};
+
+/* A shard during one call. Its texts are in the arena of its script. */
+struct sqlite_shard {
+    struct sqlite_node *node; /* NULL: it is closed */
+    struct dr_sql_script sql;
     const struct dr_shard_id *id;
     const char *log, *held; /* names of tables */
     bool has_tables;        /* the records' own */
@@ -32,39 +44,36 @@ struct sqs {
     struct sqlite_shard_record in_use, out_of_use, logged;
     bool is_fenced;
     bool is_captured; /* log and all of its triggers */
+    bool passes_fence;
+    const char *name;                /* see sqlite_shard_find_table */
+    struct sqlite_shard_shape shape; /* see sqlite_shard_read_shape */
 };
 
-/* Begins a transaction and reads the shard's state. On success, call sqlite_shard_end().
+/* Begin a transaction and read the shard's state. On success, end or close the shard.
  * `with_records` creates drover's own tables if they are missing. */
-enum dr_code sqlite_shard_begin_read(void *impl, const struct dr_shard_id *id, struct sqs *x,
-                                     struct dr_err *err);
+enum dr_code sqlite_shard_begin_read(void *impl, const struct dr_shard_id *id,
+                                     struct sqlite_shard *s, struct dr_err *err);
 enum dr_code sqlite_shard_begin_write(void *impl, const struct dr_shard_id *id, bool with_records,
-                                      struct sqs *x, struct dr_err *err);
-/* Commits if rc is DR_OK, otherwise rolls back. Frees `x` and returns the outcome. */
-enum dr_code sqlite_shard_end(struct sqs *x, enum dr_code rc, struct dr_err *err);
-/* Run one statement put together in the arena. */
-enum dr_code sqlite_shard_run(struct sqs *x, const char *text, struct dr_err *err);
-/* The table, in use or held, of this owner: DR_NOT_FOUND, DR_REFUSED. */
-enum dr_code sqlite_shard_thing(struct sqs *x, const char **name_out, struct dr_err *err);
-enum dr_code sqlite_shard_add_record(struct sqs *x, const char *role, const char *columns,
-                                     const char *extra, struct dr_err *err);
-enum dr_code sqlite_shard_drop_record(struct sqs *x, const char *role, struct dr_err *err);
-/* Drops whatever exists of the triggers, the log and its record. */
-enum dr_code sqlite_shard_drop_capture(struct sqs *x, struct dr_err *err);
+                                      struct sqlite_shard *s, struct dr_err *err);
+/* Both accept a closed shard. */
+void sqlite_shard_close(struct sqlite_shard *s); /* rolls back */
+/* Commits if neither `rc` nor the script has a failure, closes, and returns the outcome. */
+enum dr_code sqlite_shard_end(struct sqlite_shard *s, enum dr_code rc);
 
-/* How rows of the shard are read, found and put, as of its table now; texts in the arena. */
-struct sqlite_shard_shape {
-    uint32_t column_count; /* stored ones: generated columns come by themselves */
-    uint32_t key_count;
-    uint32_t key[DR_KEY_PARTS_MAX]; /* places among the stored columns */
-    const char *columns;            /* quoted, with commas */
-    const char *key_columns;
-    const char *table;       /* quoted */
-    const char *const *name; /* per stored column */
-    const char *const *quoted;
-};
-enum dr_code sqlite_shard_read_shape(struct sqlite_node *n, const char *table, struct dr_arena *a,
-                                     struct sqlite_shard_shape *out, struct dr_err *err);
+/* These fail the shard's script, and return its code. */
+
+/* Lets this transaction pass the fences of the file. */
+enum dr_code sqlite_shard_pass_fence(struct sqlite_shard *s);
+/* Sets s->name to the table, in use or held, of this owner: DR_NOT_FOUND, DR_REFUSED. */
+enum dr_code sqlite_shard_find_table(struct sqlite_shard *s);
+enum dr_code sqlite_shard_read_shape(struct sqlite_shard *s, const char *table);
+enum dr_code sqlite_shard_add_record(struct sqlite_shard *s, const char *role, const char *columns,
+                                     const char *extra);
+/* One for each letter of `events`, if it exists. */
+enum dr_code sqlite_shard_drop_triggers(struct sqlite_shard *s, const char *prefix,
+                                        const char *events);
+/* Drops whatever exists of the triggers, the log and its record. */
+enum dr_code sqlite_shard_drop_capture(struct sqlite_shard *s);
 
 /* ---- shard.c ---- */
 enum dr_code sqlite_shard_ensure(void *impl, const struct dr_shard_id *id, const char *columns,
@@ -94,32 +103,40 @@ enum dr_code sqlite_shard_follow(void *source, void *const *target, uint32_t tar
 /* Whether the batch has used up its budget. The first row is always allowed. */
 bool sqlite_shard_is_spent(const struct dr_budget *b, uint64_t rows, uint64_t bytes,
                            dr_mono_ms until);
+/* ---- shard_key.c ---- */
+void sqlite_shard_add_marks(struct dr_str *out, uint32_t count); /* "?, ?" */
+const char *sqlite_shard_log_columns(struct sqlite_shard *s);    /* "k0, k1" */
+/* Adds " WORD (keys) OP (?, ?)" for an encoded key, which it borrows, and returns the number of its
+ * parts. Adds nothing for an empty one. */
+uint32_t sqlite_shard_add_bound(struct dr_sql_script *x, const char *word, const char *keys,
+                                const char *op, const void *key, size_t bytes);
+/* Reads a key from the columns from `first` on. DR_REFUSED if it has NULL in it. */
+enum dr_code sqlite_shard_read_key(struct sqlite_shard *s, const struct sqlite_statement *row,
+                                   int first, struct dr_value *out);
 /* The key that a row begins with, encoded, in place of the last one. */
-enum dr_code sqlite_shard_note_key(const struct sqs *x, sqlite3_stmt *st, uint32_t key_count,
-                                   struct dr_str *last, struct dr_err *err);
-/* "?, ?" */
-void sqlite_shard_add_marks(struct dr_str *out, uint32_t count);
-/* Columns from `first` on. */
-enum dr_code sqlite_shard_read_values(struct sqlite_node *n, sqlite3_stmt *st, int first,
-                                      uint32_t count, struct dr_value *out, struct dr_err *err);
-/* DR_REFUSED: a key that has NULL in it. */
-enum dr_code sqlite_shard_check_key(const struct sqlite_node *n, const struct dr_shard_id *id,
-                                    const struct dr_value *key, uint32_t count, struct dr_err *err);
+enum dr_code sqlite_shard_note_key(struct sqlite_shard *s, const struct sqlite_statement *row,
+                                   struct dr_str *last);
+/* DR_UNSUPPORTED unless an encoded key fits into a cursor. */
+enum dr_code sqlite_shard_check_length(struct sqlite_shard *s, const struct dr_str *key);
+void sqlite_shard_move_cursor(struct dr_cursor *cursor,
+                              const struct dr_str *key); /* unless empty */
+/* An encoded key for people; release it. */
+struct dr_str sqlite_print_key(const void *data, size_t bytes);
 /* ---- shard_span.c, shard_spread.c ---- */
 extern const struct dr_shard_layout_ops sqlite_layout_ops;
-/* Prepares "SELECT fields FROM table" for the keys in the span, in their order, followed by `tail`.
- * Give it back with sqlite_done(). */
-enum dr_code sqlite_span_select(struct sqlite_node *n, const struct sqlite_shard_shape *shape,
-                                const struct dr_shard_span *span, const char *fields,
-                                const char *tail, sqlite3_stmt **out, struct dr_err *err);
+/* Makes the next statement "SELECT fields FROM table" for the keys in the span, in their order. */
+void sqlite_span_select(struct sqlite_shard *s, const struct dr_shard_span *span,
+                        const char *fields);
 /* Lowers span->upto to the key of the rows_max-th row, if there are so many. */
-enum dr_code sqlite_span_narrow(const struct sqs *x, const struct sqlite_shard_shape *shape,
-                                struct dr_shard_span *span, uint64_t rows_max, struct dr_err *err);
+enum dr_code sqlite_span_narrow(struct sqlite_shard *s, struct dr_shard_span *span,
+                                uint64_t rows_max);
+/* Runs the next statement, whose rows begin with a key. Adds their hashes to `sum`, or if that is
+ * NULL lists them in `list`. */
+enum dr_code sqlite_span_hash_rows(struct sqlite_shard *s, uint64_t rows_max,
+                                   struct dr_shard_sum *sum, struct dr_shard_rows *list);
 enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
 enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err);
 /* ---- shard_compare.c ---- */
-/* An encoded key for people; release it. */
-struct dr_str sqlite_print_key(const void *data, size_t bytes);
 enum dr_code sqlite_shard_digest(void *impl, const struct dr_shard_id *id,
                                  struct dr_shard_digest *out, struct dr_err *err);
 enum dr_code sqlite_shard_compare(void *source, void *const *target, uint32_t target_count,

@@ -14,8 +14,7 @@ enum { BATCH_ROWS_MAX = 5000 };
 
 struct file {
     const struct dr_shard_place *place; /* one of those in it */
-    struct sqs x;
-    bool is_open;
+    struct sqlite_shard shard;
 };
 
 /* One copy of a new shard. Its statements are made when the first row comes. */
@@ -28,8 +27,7 @@ struct batch {
     const struct dr_shard_place *from;
     struct file *file;
     uint32_t file_count;
-    struct sqs *source;
-    struct sqlite_shard_shape shape;
+    struct sqlite_shard *source;
     struct target *target; /* DR_SHARD_TARGETS_MAX per shard */
     bool may_displace;
 };
@@ -76,33 +74,26 @@ static enum dr_code lock_files(struct batch *b, struct dr_err *err)
         }
     }
     qsort(b->file, b->file_count, sizeof *b->file, compare_files);
-    b->source = &find_file(b, b->from)->x;
-    enum dr_code rc = DR_OK;
+    b->source = &find_file(b, b->from)->shard;
     for (struct file *f = b->file; f < b->file + b->file_count; f++) {
-        rc = sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->x, err);
-        f->is_open = rc == DR_OK;
-        DR_TRY(rc);
-        DR_TRY(sqlite_shard_run(&f->x, "INSERT OR IGNORE INTO drover_pass VALUES(1)",
-                                err)); /* lets this transaction pass fences */
+        DR_TRY(sqlite_shard_begin_write(f->place->impl, &b->from->id, true, &f->shard, err));
+        DR_TRY(sqlite_shard_pass_fence(&f->shard));
     }
     return DR_OK;
 }
 
 static enum dr_code close_file(struct file *f, enum dr_code rc, struct dr_err *err)
 {
-    if (!f->is_open) {
+    if (f->shard.node == NULL) {
         return rc;
     }
-    f->is_open = false;
-    rc = sqlite_shard_end(
-        &f->x, rc == DR_OK ? sqlite_shard_run(&f->x, "DELETE FROM drover_pass", err) : rc, err);
-    return rc == DR_OK ? dr_fault_pass("store.shard.spread.committed", err) : rc;
+    DR_TRY(sqlite_shard_end(&f->shard, rc));
+    return dr_fault_pass("store.shard.spread.committed", err);
 }
 
 static enum dr_code end_batch(struct batch *b, enum dr_code rc, struct dr_err *err)
 {
-    for (size_t i = 0;
-         b->target != NULL && i < (size_t)b->x->to->shard_count * DR_SHARD_TARGETS_MAX; i++) {
+    for (size_t i = 0; i < (size_t)b->x->to->shard_count * DR_SHARD_TARGETS_MAX; i++) {
         (void)sqlite3_finalize(b->target[i].put);
         (void)sqlite3_finalize(b->target[i].drop);
     }
@@ -116,36 +107,33 @@ static enum dr_code end_batch(struct batch *b, enum dr_code rc, struct dr_err *e
     }
     dr_free(b->file);
     dr_free(b->target);
+    b->x->items = rc == DR_OK ? b->x->items : 0;
     return rc;
 }
 
 /* A row that has the unique value of an incoming one is outdated, if both come from one table. That
  * is so when every unique index includes the shard key. */
-static enum dr_code find_may_displace(struct batch *b, struct dr_err *err)
+static enum dr_code find_may_displace(struct batch *b)
 {
-    int64_t loose = 0;
     const char *name = b->from->id.name;
-    const char *query = dr_arena_printf(b->source->a,
+    const int64_t loose = dr_sql_number(&b->source->sql,
                                         "SELECT count(*) FROM pragma_index_list('%s') l WHERE "
                                         "l.\"unique\" AND NOT EXISTS (SELECT 1 "
                                         "FROM pragma_index_info(l.name) i JOIN "
                                         "pragma_table_xinfo('%s') c ON c.cid = i.cid AND c.pk = 1)",
                                         name, name);
-    enum dr_code rc = dr_sqlite_int(&b->source->n->sql, query, 0, &loose, err);
     b->may_displace = loose == 0 || !dr_shard_spread_merges(b->x);
-    return rc;
+    return b->source->sql.rc;
 }
 
 /* end_batch must follow in any case. */
-static enum dr_code begin_batch(struct batch *b, struct dr_shard_spread *x, struct dr_err *err)
+static enum dr_code begin_batch(struct batch *b, struct dr_err *err)
 {
-    const char *name = NULL;
-    *b = (struct batch){.x = x, .from = x->from->shard[x->shard].place};
+    b->from = b->x->from->shard[b->x->shard].place;
     DR_TRY(lock_files(b, err));
-    DR_TRY(sqlite_shard_thing(b->source, &name, err));
-    DR_TRY(sqlite_shard_read_shape(b->source->n, b->from->id.name, b->source->a, &b->shape,
-                                   err)); /* not under its held name */
-    return find_may_displace(b, err);
+    DR_TRY(sqlite_shard_find_table(b->source));
+    DR_TRY(sqlite_shard_read_shape(b->source, b->from->id.name)); /* not under its held name */
+    return find_may_displace(b);
 }
 
 /* ---- rows ---- */
@@ -165,12 +153,12 @@ static enum dr_code prepare_target(const struct batch *b, struct sqlite_node *n,
     struct dr_str put = {0};
     struct dr_str drop = {0};
     dr_str_addf(&put, "INSERT OR %s INTO \"%s\"(%s) VALUES(", b->may_displace ? "REPLACE" : "ABORT",
-                name, b->shape.columns);
-    sqlite_shard_add_marks(&put, b->shape.column_count);
+                name, b->source->shape.columns);
+    sqlite_shard_add_marks(&put, b->source->shape.column_count);
     dr_str_addc(&put, ')');
     DR_TRY(prepare(n, &put, &t->put, err));
-    dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->shape.key_columns);
-    sqlite_shard_add_marks(&drop, b->shape.key_count);
+    dr_str_addf(&drop, "DELETE FROM \"%s\" WHERE (%s) = (", name, b->source->shape.key_columns);
+    sqlite_shard_add_marks(&drop, b->source->shape.key_count);
     dr_str_addc(&drop, ')');
     return prepare(n, &drop, &t->drop, err);
 }
@@ -212,7 +200,7 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
     const struct dr_shard_copies *copies = &b->x->to->shard[shard];
     for (uint32_t i = 0; i < copies->count; i++) {
         struct target *t = &b->target[(size_t)shard * DR_SHARD_TARGETS_MAX + i];
-        struct sqlite_node *n = find_file(b, &copies->place[i])->x.n;
+        struct sqlite_node *n = find_file(b, &copies->place[i])->shard.node;
         if (t->put == NULL) {
             DR_TRY(prepare_target(b, n, copies->place[i].id.name, t, err));
         }
@@ -220,51 +208,37 @@ static enum dr_code write_row(struct batch *b, sqlite3_stmt *row, bool is_delete
             DR_TRY(run_with(n, t->drop, row, 0, err));
         }
         if (!is_delete) {
-            DR_TRY(run_with(n, t->put, row, (int)b->shape.key_count, err));
+            DR_TRY(run_with(n, t->put, row, (int)b->source->shape.key_count, err));
         }
     }
     return DR_OK;
 }
 
-static enum dr_code check_row(const struct batch *b, sqlite3_stmt *row, bool is_copy,
-                              struct dr_err *err)
-{
-    struct dr_value key[DR_KEY_PARTS_MAX];
-    const bool is_checked = is_copy && dr_shard_spread_merges(b->x);
-    enum dr_code rc = sqlite_shard_read_values(b->source->n, row, 0, b->shape.key_count, key, err);
-    if (rc == DR_OK) {
-        rc = sqlite_shard_check_key(b->source->n, &b->from->id, key, b->shape.key_count, err);
-    }
-    const uint32_t shard = rc == DR_OK && is_checked ? shard_of(b, b->x->from, row) : b->x->shard;
-    return shard == b->x->shard ? rc : dr_shard_fail_misplaced(b->x, shard, err);
-}
-
 enum pass { COPY_ROWS, DELETE_LOGGED, PUT_LOGGED };
 
-/* Gives `rows` back. */
-static enum dr_code write_rows(struct batch *b, sqlite3_stmt *rows, enum pass pass,
-                               struct dr_err *err)
+/* Writes the rows of the source's next statement. */
+static enum dr_code write_rows(struct batch *b, enum pass pass, struct dr_err *err)
 {
-    bool is_row = false;
-    enum dr_code rc = dr_sqlite_step(&b->source->n->sql, rows, &is_row, err);
-    while (rc == DR_OK && is_row) {
-        rc = check_row(b, rows, pass == COPY_ROWS, err);
-        if (rc == DR_OK) {
-            rc = write_row(b, rows, pass == DELETE_LOGGED, err);
+    struct dr_value key[DR_KEY_PARTS_MAX];
+    const bool is_checked = pass == COPY_ROWS && dr_shard_spread_merges(b->x);
+    DR_AUTO(statement)
+    struct sqlite_statement rows = sqlite_statement(b->source->node, &b->source->sql);
+    while (sqlite_next(&rows)) {
+        DR_TRY(sqlite_shard_read_key(b->source, &rows, 0, key));
+        const uint32_t shard = is_checked ? shard_of(b, b->x->from, rows.st) : b->x->shard;
+        if (shard != b->x->shard) {
+            return dr_shard_fail_misplaced(b->x, shard, err);
         }
+        DR_TRY(write_row(b, rows.st, pass == DELETE_LOGGED, err));
         b->x->items += pass != PUT_LOGGED;
-        if (rc == DR_OK) {
-            rc = dr_sqlite_step(&b->source->n->sql, rows, &is_row, err);
-        }
     }
-    sqlite_done(rows);
-    return rc;
+    return b->source->sql.rc;
 }
 
-static const char *row_fields(const struct batch *b)
+static const char *row_fields(struct sqlite_shard *s)
 {
-    return dr_arena_printf(b->source->a, "%s, %s, %s", b->shape.key_columns, b->shape.columns,
-                           b->shape.quoted[b->shape.key[0]]);
+    return dr_sql_format(&s->sql, "%s, %s, %s", s->shape.key_columns, s->shape.columns,
+                         s->shape.key_quoted[0]);
 }
 
 static uint64_t batch_rows(const struct dr_shard_spread *x)
@@ -273,23 +247,19 @@ static uint64_t batch_rows(const struct dr_shard_spread *x)
     return rows == 0 ? 1 : rows < BATCH_ROWS_MAX ? rows : BATCH_ROWS_MAX;
 }
 
+static enum dr_code copy_span(struct batch *b, struct dr_shard_span *span, struct dr_err *err)
+{
+    DR_TRY(begin_batch(b, err));
+    DR_TRY(sqlite_span_narrow(b->source, span, batch_rows(b->x)));
+    sqlite_span_select(b->source, span, row_fields(b->source));
+    return write_rows(b, COPY_ROWS, err);
+}
+
 enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err)
 {
-    struct batch b;
+    struct batch b = {.x = x};
     struct dr_shard_span span = {.after = *cursor};
-    sqlite3_stmt *rows = NULL;
-    enum dr_code rc = begin_batch(&b, x, err);
-    if (rc == DR_OK) {
-        rc = sqlite_span_narrow(b.source, &b.shape, &span, batch_rows(x), err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_span_select(b.source->n, &b.shape, &span, row_fields(&b), "", &rows, err);
-    }
-    if (rc == DR_OK) {
-        rc = write_rows(&b, rows, COPY_ROWS, err);
-    }
-    rc = end_batch(&b, rc, err);
-    x->items = rc == DR_OK ? x->items : 0;
+    const enum dr_code rc = end_batch(&b, copy_span(&b, &span, err), err);
     x->is_end = rc == DR_OK && span.upto.len == 0;
     DR_TRY(rc);
     if (!x->is_end) {
@@ -300,58 +270,34 @@ enum dr_code sqlite_spread(struct dr_shard_spread *x, struct dr_cursor *cursor, 
 
 /* ---- the log ---- */
 
-static enum dr_code write_selected(struct batch *b, const char *query, enum pass pass,
-                                   struct dr_err *err)
+static enum dr_code apply_entries(struct batch *b, uint64_t *entries_out, struct dr_err *err)
 {
-    sqlite3_stmt *rows = NULL;
-    DR_TRY(sqlite_prepare(b->source->n, query, &rows, err));
-    return write_rows(b, rows, pass, err);
-}
-
-static enum dr_code apply_entries(struct batch *b, struct dr_err *err)
-{
-    struct dr_arena *a = b->source->a;
-    const char *log = b->source->log;
-    const char *fields = row_fields(b);
+    DR_TRY(begin_batch(b, err));
+    struct sqlite_shard *s = b->source;
+    struct dr_sql_script *x = &s->sql;
+    if (!s->is_captured) {
+        return dr_fail(err, DR_NOT_FOUND, "its changes are not captured");
+    }
+    *entries_out = dr_sql_count(x, "SELECT count(*) FROM \"%s\"", s->log);
+    if (*entries_out == 0) {
+        return x->rc;
+    }
     const char *first =
-        dr_arena_printf(a, "\"%s\" ORDER BY id LIMIT %" PRIu64, log, batch_rows(b->x));
-    const char *keys = "k0";
-    for (uint32_t i = 1; keys != NULL && i < b->shape.key_count; i++) {
-        keys = dr_arena_printf(a, "%s, k%u", keys, i);
-    }
-    if (keys == NULL) {
-        return dr_fail_nomem(err);
-    }
-    DR_TRY(write_selected(b, dr_arena_printf(a, "SELECT %s, k0 FROM %s", keys, first),
-                          DELETE_LOGGED, err));
-    DR_TRY(
-        write_selected(b,
-                       dr_arena_printf(a, "SELECT %s FROM %s WHERE (%s) IN (SELECT %s FROM %s)",
-                                       fields, b->shape.table, b->shape.key_columns, keys, first),
-                       PUT_LOGGED, err));
-    return sqlite_shard_run(
-        b->source,
-        dr_arena_printf(a, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", log, first), err);
+        dr_sql_format(x, "\"%s\" ORDER BY id LIMIT %" PRIu64, s->log, batch_rows(b->x));
+    const char *keys = sqlite_shard_log_columns(s);
+    dr_str_addf(&x->text, "SELECT %s, k0 FROM %s", keys, first);
+    DR_TRY(write_rows(b, DELETE_LOGGED, err));
+    dr_str_addf(&x->text, "SELECT %s FROM %s WHERE (%s) IN (SELECT %s FROM %s)", row_fields(s),
+                s->shape.table, s->shape.key_columns, keys, first);
+    DR_TRY(write_rows(b, PUT_LOGGED, err));
+    return dr_sql_exec(x, "DELETE FROM \"%s\" WHERE id IN (SELECT id FROM %s)", s->log, first);
 }
 
 enum dr_code sqlite_spread_log(struct dr_shard_spread *x, struct dr_err *err)
 {
-    struct batch b;
-    int64_t entries = 0;
-    enum dr_code rc = begin_batch(&b, x, err);
-    if (rc == DR_OK && !b.source->is_captured) {
-        rc = dr_fail(err, DR_NOT_FOUND, "its changes are not captured");
-    }
-    if (rc == DR_OK) {
-        const char *query =
-            dr_arena_printf(b.source->a, "SELECT count(*) FROM \"%s\"", b.source->log);
-        rc = dr_sqlite_int(&b.source->n->sql, query, 0, &entries, err);
-    }
-    if (rc == DR_OK && entries > 0) {
-        rc = apply_entries(&b, err);
-    }
-    rc = end_batch(&b, rc, err);
-    x->items = rc == DR_OK ? x->items : 0;
-    x->left = (uint64_t)entries - x->items;
+    struct batch b = {.x = x};
+    uint64_t entries = 0;
+    const enum dr_code rc = end_batch(&b, apply_entries(&b, &entries, err), err);
+    x->left = entries - x->items;
     return rc;
 }

@@ -27,39 +27,13 @@ bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_sp
 
 /* ---- statements ---- */
 
-void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool *is_first)
+void sqlite_add_where(struct dr_sql_script *x, const struct sqlite_walk *w, bool *is_first)
 {
     if (w->where != NULL) {
-        dr_str_addf(&q->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
+        dr_str_addf(&x->text, "%s(%s\n)", *is_first ? " WHERE " : " AND ", w->where);
         *is_first = false;
     }
     if (w->table != NULL) {
-        dr_sql_legal_add(&w->table->legal, &q->text, is_first);
+        dr_sql_legal_add(&w->table->legal, &x->text, is_first);
     }
-}
-
-static enum dr_code has_row(struct sqlite_node *n, const struct sqlite_query *q, bool *out,
-                            struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    enum dr_code rc = sqlite_query_start(n, q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, out, err);
-    }
-    sqlite_done(st);
-    return rc;
-}
-
-enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
-                                  const struct dr_value *id, bool *out, struct dr_err *err)
-{
-    struct sqlite_query q;
-    bool is_first = false;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT 1 FROM %s", w->table->quoted);
-    sqlite_add_identity_where(w->table, &q, id);
-    sqlite_add_where(&q, w, &is_first);
-    enum dr_code rc = has_row(n, &q, out, err);
-    sqlite_query_fini(&q);
-    return rc;
 }

@@ -33,65 +33,49 @@ struct evidence {
 /* Checks that SQLite accepts the expression, and that it has no parameters. */
 static enum dr_code check_where(struct evidence *e, struct dr_err *err)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
     bool is_first = true;
     if (e->spec.where == NULL) {
         return DR_OK;
     }
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT 1 FROM %s", e->table->quoted);
-    struct sqlite_walk w = {.where = e->spec.where};
-    sqlite_add_where(&q, &w, &is_first);
-    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
-    if (rc == DR_INPUT) {
-        rc = dr_fail(err, DR_INPUT, "where: %s", sqlite3_errmsg(e->node->sql.db));
-    } else if (rc != DR_OK && rc != DR_NOMEM) {
-        dr_wrap(err, "where");
-        rc = DR_INPUT;
-    } else if (rc == DR_OK &&
-               (sqlite3_bind_parameter_count(st) > 0 || sqlite3_stmt_readonly(st) == 0)) {
-        rc = dr_fail(err, DR_INPUT, "where: it contains a parameter; write the value itself");
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    dr_str_addf(&x.text, "SELECT 1 FROM %s", e->table->quoted);
+    sqlite_add_where(&x, &(struct sqlite_walk){.where = e->spec.where}, &is_first);
+    DR_AUTO(statement) struct sqlite_statement s = sqlite_statement(e->node, &x);
+    if (x.rc == DR_INPUT) {
+        return dr_fail(err, DR_INPUT, "where: %s", sqlite3_errmsg(e->node->sql.db));
     }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    if (x.rc != DR_OK && x.rc != DR_NOMEM) {
+        dr_wrap(err, "where");
+        return DR_INPUT;
+    }
+    DR_TRY(x.rc);
+    if (sqlite3_bind_parameter_count(s.st) > 0 || sqlite3_stmt_readonly(s.st) == 0) {
+        return dr_fail(err, DR_INPUT, "where: it contains a parameter; write the value itself");
+    }
+    return DR_OK;
 }
 
 /* Values of the walk's order at one of its ends. */
 static enum dr_code read_end(struct evidence *e, bool is_last, struct dr_value *out,
                              struct dr_err *err)
 {
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
     const struct sqlite_walk *w = &e->walk;
-    bool is_row = false;
-    sqlite_query_init(&q);
-    dr_str_add(&q.text, "SELECT ");
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, e->arena, err);
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_addf(&q.text, "%s%s", i == 0 ? "" : ", ", w->ref[i].sql);
+        dr_str_addf(&x.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
     }
-    dr_str_addf(&q.text, " FROM %s ORDER BY ", w->table->quoted);
+    dr_str_addf(&x.text, " FROM %s ORDER BY ", w->table->quoted);
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_add(&q.text, i == 0 ? "" : ", ");
-        sqlite_add_ref(&q, &w->ref[i], false);
-        dr_str_add(&q.text, is_last ? " DESC" : "");
+        dr_str_add(&x.text, i == 0 ? "" : ", ");
+        sqlite_add_ref(&x, &w->ref[i], false);
+        dr_str_add(&x.text, is_last ? " DESC" : "");
     }
-    dr_str_add(&q.text, " LIMIT 1");
-    enum dr_code rc = sqlite_query_start(e->node, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&e->node->sql, st, &is_row, err);
+    const struct dr_sql_rows rows = dr_sql_query(&x, " LIMIT 1");
+    e->has_rows = rows.count > 0;
+    for (uint32_t i = 0; i < rows.columns; i++) {
+        out[i] = rows.at[0][i].value;
     }
-    e->has_rows = is_row;
-    for (uint32_t i = 0; rc == DR_OK && is_row && i < w->ref_count; i++) {
-        rc = sqlite_column_value(e->node, st, (int)i, &out[i], err);
-        if (rc == DR_OK && (out[i].type == DR_V_TEXT || out[i].type == DR_V_BLOB)) {
-            out[i].data = dr_arena_memdup(e->arena, out[i].data, out[i].len + (out[i].len == 0));
-        }
-    }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    return x.rc;
 }
 
 /* Reads the greatest key, which keeps later rows out. A key with a NULL part gives no bound. */
@@ -119,69 +103,50 @@ static enum dr_code find_last(struct evidence *e, struct dr_err *err)
     return DR_OK;
 }
 
-/* The lines of an EXPLAIN QUERY PLAN: the first is how the table itself is read. */
-static enum dr_code explain(struct evidence *e, const struct sqlite_query *q, char *first,
-                            bool *has_sort, struct dr_err *err)
+/* Sends an EXPLAIN QUERY PLAN, and says whether it sorts. Its first line is how the table is read.
+ */
+static bool explain(struct dr_sql_script *x, char *first)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    bool is_first = true;
-    first[0] = '\0';
-    *has_sort = false;
-    enum dr_code rc = sqlite_query_start(e->node, q, &st, err);
-    while (rc == DR_OK && (rc = dr_sqlite_step(&e->node->sql, st, &is_row, err)) == DR_OK &&
-           is_row) {
-        const char *detail = dr_sqlite_text(st, 3);
-        if (is_first) {
-            dr_copy_text(first, SPEC_PLAN_BYTES, detail);
-        }
-        is_first = false;
-        *has_sort = *has_sort || strstr(detail, "TEMP B-TREE FOR ORDER BY") != NULL;
+    const struct dr_sql_rows rows = dr_sql_send_rows(x);
+    bool has_sort = false;
+    dr_copy_text(first, SPEC_PLAN_BYTES, dr_sql_cell(&rows, 0, 3));
+    for (size_t i = 0; i < rows.count; i++) {
+        has_sort = has_sort || strstr(dr_sql_cell(&rows, i, 3), "TEMP B-TREE FOR ORDER BY") != NULL;
     }
-    sqlite_done(st);
-    return rc;
+    return has_sort;
 }
 
 /* How a batch in the middle of the walk is read. */
 static enum dr_code explain_walk(struct evidence *e, struct dr_err *err)
 {
-    struct sqlite_query q;
     if (e->walk.is_listed) {
         dr_copy_text(e->plan, sizeof e->plan, "one query lists the rows");
         e->has_sort = e->walk.index == NULL;
         return DR_OK;
     }
-    sqlite_query_init(&q);
-    enum dr_code rc = sqlite_walk_text(&e->walk, e->has_rows ? e->first : NULL, &q, err);
-    if (rc == DR_OK) {
-        rc = explain(e, &q, e->plan, &e->has_sort, err);
-    }
-    sqlite_query_fini(&q);
-    return rc;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    DR_TRY(sqlite_add_explain(&x, &e->walk, e->has_rows ? e->first : NULL));
+    e->has_sort = explain(&x, e->plan);
+    return x.rc;
 }
 
 /* How SQLite reads the selected rows, with this index if it is not NULL. "" if it cannot. */
 static enum dr_code explain_selection(struct evidence *e, const struct dr_filter *filter,
                                       const struct dr_index *forced, char *plan, struct dr_err *err)
 {
-    struct sqlite_query q;
     bool is_first = true;
-    bool has_sort = false;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    dr_str_addf(&x.text, "EXPLAIN QUERY PLAN SELECT * FROM %s", e->table->quoted);
     if (forced != NULL) {
-        dr_str_add(&q.text, " INDEXED BY ");
-        dr_sql_quote_name(&q.text, forced->name);
+        dr_str_addf(&x.text, " INDEXED BY %s", dr_sql_name(&x, forced->name));
     }
-    sqlite_add_filter(&q, e->table, filter, &is_first);
-    sqlite_add_where(&q, &e->walk, &is_first);
-    enum dr_code rc = explain(e, &q, plan, &has_sort, err);
-    sqlite_query_fini(&q);
-    if (rc != DR_OK && rc != DR_NOMEM && forced != NULL) { /* a partial index that lacks rows */
-        dr_err_clear(err);
-        rc = DR_OK;
+    sqlite_add_filter(&x, e->table, filter, &is_first);
+    sqlite_add_where(&x, &e->walk, &is_first);
+    (void)explain(&x, plan);
+    if (forced != NULL && x.rc != DR_NOMEM) {
+        dr_sql_forgive(&x, x.rc); /* a partial index that lacks rows */
     }
-    return rc;
+    return x.rc;
 }
 
 static bool names_index(const char *plan, const char *name)
@@ -270,11 +235,12 @@ static enum dr_code count_matches(struct evidence *e, const struct dr_range *r,
 {
     struct dr_chunk *chunk = dr_arena_memdup(e->arena, c->chunk, sizeof *chunk);
     DR_TRY(sqlite_count(e->store, r, &c->rows_matched, err));
-    DR_TRY(sqlite_count_held(e->node, &e->walk, NULL, &c->rows_held, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    c->rows_held = sqlite_count_held(e->node, &x, &e->walk, NULL);
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = true;
     c->chunk = chunk;
-    return DR_OK;
+    return x.rc;
 }
 
 /* The index that SQLite searches for the selection: of its own accord, or when it is forced, which
@@ -357,13 +323,6 @@ static void add_identity(struct dr_str *sql, const struct sqlite_open_table *t, 
     }
 }
 
-static enum dr_code read_tree(struct evidence *e, const struct dr_str *sql, dr_sqldb_row_fn row,
-                              struct dr_sql_tree *tree, struct dr_err *err)
-{
-    DR_TRY(sqlite_node_open_loader(e->node, err));
-    return dr_sqldb_query(e->node->db, sql->data, NULL, 0, row, tree, err);
-}
-
 static enum dr_code survey_tree(struct evidence *e, struct dr_sql_references *out,
                                 struct dr_collection *c, struct dr_err *err)
 {
@@ -371,40 +330,36 @@ static enum dr_code survey_tree(struct evidence *e, struct dr_sql_references *ou
     const char *elsewhere = e->walk.references.none_elsewhere;
     const char *column = NULL;
     struct dr_sql_tree tree = {.ignores_loops = true};
-    DR_AUTO(str) struct dr_str sql = {0};
-    dr_str_add(&sql, "SELECT ");
-    add_identity(&sql, t, t->quoted);
-    dr_str_addf(&sql, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    dr_str_add(&x.text, "SELECT ");
+    add_identity(&x.text, t, t->quoted);
+    dr_str_addf(&x.text, " FROM %s WHERE (%s\n) AND %s", t->quoted, e->walk.where,
                 elsewhere == NULL ? "1" : elsewhere);
-    enum dr_code rc = read_tree(e, &sql, dr_sql_tree_add_row, &tree, err);
+    dr_sql_send(&x, dr_sql_tree_add_row, &tree);
     for (uint32_t i = 0; i < t->described->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->described->child[i];
         if (!k->is_self) {
             continue;
         }
-        dr_str_clear(&sql);
-        dr_str_add(&sql, "SELECT ");
-        add_identity(&sql, t, "drover_child");
-        dr_str_add(&sql, ", ");
-        add_identity(&sql, t, "drover_parent");
-        dr_str_addf(&sql, " FROM %s drover_parent, %s drover_child WHERE (", t->quoted, t->quoted);
-        add_identity(&sql, t, "drover_parent");
-        dr_str_add(&sql, ") IN (SELECT ");
-        add_identity(&sql, t, t->quoted);
-        dr_str_addf(&sql, " FROM %s WHERE (%s\n))", t->quoted, e->walk.where);
+        dr_str_add(&x.text, "SELECT ");
+        add_identity(&x.text, t, "drover_child");
+        dr_str_add(&x.text, ", ");
+        add_identity(&x.text, t, "drover_parent");
+        dr_str_addf(&x.text, " FROM %s drover_parent, %s drover_child WHERE (", t->quoted,
+                    t->quoted);
+        add_identity(&x.text, t, "drover_parent");
+        dr_str_add(&x.text, ") IN (SELECT ");
+        add_identity(&x.text, t, t->quoted);
+        dr_str_addf(&x.text, " FROM %s WHERE (%s\n))", t->quoted, e->walk.where);
         for (uint32_t n = 0; n < k->columns.count; n++) {
             column = k->child_column[n];
-            dr_str_add(&sql, " AND drover_parent.");
-            dr_sql_quote_name(&sql, k->parent_column[n]);
-            dr_str_add(&sql, " = drover_child.");
-            dr_sql_quote_name(&sql, column);
+            dr_str_addf(&x.text, " AND drover_parent.%s = drover_child.%s",
+                        dr_sql_name(&x, k->parent_column[n]), dr_sql_name(&x, column));
         }
-        if (rc == DR_OK) {
-            rc = read_tree(e, &sql, dr_sql_tree_add_link, &tree, err);
-        }
+        dr_sql_send(&x, dr_sql_tree_add_link, &tree);
     }
     out->column = column == NULL ? NULL : dr_arena_strdup(e->arena, column);
-    return dr_sql_tree_finish(&tree, rc, out, c, err);
+    return dr_sql_tree_finish(&tree, x.rc, out, c, err);
 }
 
 static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr_survey *survey,
@@ -425,7 +380,9 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     struct dr_sql_references *references = &survey->sql->references;
     references->tables = dr_arena_strdup(e->arena, dr_or_empty(e->walk.references.tables));
     references->is_tree = e->walk.references.is_tree;
-    DR_TRY(sqlite_count_referenced(e->node, &e->walk, NULL, &references->rows, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(e->node->db, NULL, err);
+    references->rows = sqlite_count_referenced(&x, &e->walk, NULL);
+    DR_TRY(x.rc);
     if (references->is_tree && e->walk.where != NULL) {
         DR_TRY(survey_tree(e, references, c, err));
     }

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What the files of adapters/sqlite share: connections, facts of a table, queries and rows. */
+/* What the files of adapters/sqlite share: connections, facts of a table, statements and rows. */
 #pragma once
 
 #include "base/sqlite.h"
 #include "base/str.h"
+#include "sql/db/script.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/batch.h"
 #include "sql/select/purge_spec.h"
@@ -54,7 +55,6 @@ struct sqlite_open_table {
     const char *quoted;
     int64_t schema_version;
     uint32_t column_count;
-    uint32_t stored_count; /* columns that are not generated */
     uint32_t archived_count;
     struct sqlite_column *column;
     bool is_view;
@@ -72,7 +72,7 @@ struct sqlite_open_table {
     uint32_t *declared_key; /* places in an archived row */
 };
 
-struct sqlite_statement {
+struct sqlite_cached {
     char *text;
     sqlite3_stmt *st;
     uint64_t used_at;
@@ -82,7 +82,8 @@ struct sqlite_node {
     char *name;
     char *path;
     struct dr_sqlite sql; /* sql.db NULL: not open yet */
-    struct sqlite_statement statement[SQLITE_STATEMENTS_MAX];
+    struct dr_sqldb *db;  /* the same, for scripts; they also run in the transactions of node.c */
+    struct sqlite_cached statement[SQLITE_STATEMENTS_MAX];
     uint64_t clock; /* for evicting the least recently used statement */
     struct sqlite_open_table *table[SQLITE_TABLES_MAX];
     uint32_t table_next;
@@ -91,8 +92,7 @@ struct sqlite_node {
     uint64_t mark;
     uint64_t mark_writes;
     int64_t mark_version;
-    struct dr_sqldb *db; /* this and the loader: see sqlite_node_open_loader */
-    struct dr_sql_loader *loader;
+    struct dr_sql_loader *loader;       /* NULL until it is needed */
     struct sqlite_old_twins *old_twins; /* see format_1_twins.c */
     struct dr_key_list keys;            /* of a listed walk */
     struct sqlite_twins *twins;         /* see twins.c */
@@ -102,24 +102,22 @@ struct sqlite_node {
 
 struct sqlite_store {
     bool is_plain;
-    struct dr_sqlite layout; /* plain file: unused after opening, node[0] has the connection */
+    struct sqlite_node *layout; /* NULL for a plain file */
     char *path;
     uint32_t node_count;
     struct sqlite_node **node;
 };
 
-/* Text of a query with the values to bind, in order. Values are borrowed. */
-struct sqlite_query {
-    struct dr_str text;
-    struct dr_value *bind;
-    uint32_t bind_count;
-    size_t bind_room;
+/* A cached statement that is stepped directly, for loops over the rows of a batch. Its failures
+ * stick in its script. */
+struct sqlite_statement {
+    struct sqlite_node *node;
+    struct dr_sql_script *script;
+    sqlite3_stmt *st;
 };
 
 /* ---- driver.c ---- */
-/* The node as a connection of sqldb.h, to be closed before the node is destroyed. Its statements
- * also run inside a transaction of sqlite_begin_write(). */
-enum dr_code sqlite_node_wrap(struct sqlite_node *n, struct dr_sqldb **out, struct dr_err *err);
+void sqlite_node_wrap(struct sqlite_node *n); /* sets n->db */
 
 /* ---- node.c: connections, cached statements, transactions ---- */
 struct sqlite_node *sqlite_node_create(const char *name, const char *path);
@@ -127,10 +125,9 @@ void sqlite_node_destroy(struct sqlite_node *n); /* accepts NULL */
 /* The node by name, connected. DR_NOT_FOUND when the layout does not have it. */
 enum dr_code sqlite_node_find(struct sqlite_store *s, const char *name, struct sqlite_node **out,
                               struct dr_err *err);
-enum dr_code sqlite_connect(struct dr_sqlite *sql, const char *path, struct dr_err *err);
+enum dr_code sqlite_node_open(struct sqlite_node *n, struct dr_err *err);
+/* Opens it unless it is open, and names the node in a failure. */
 enum dr_code sqlite_node_connect(struct sqlite_node *n, struct dr_err *err);
-/* Sets n->db and n->loader, which last as long as the connection. */
-enum dr_code sqlite_node_open_loader(struct sqlite_node *n, struct dr_err *err);
 /* Connects again if another file has taken the node's path. Not inside a transaction. */
 enum dr_code sqlite_node_follow_path(struct sqlite_node *n, struct dr_err *err);
 /* A cached statement, reset and without bindings; give it back with sqlite_done(). */
@@ -142,6 +139,12 @@ void sqlite_end_read(struct sqlite_node *n);
 enum dr_code sqlite_begin_write(struct sqlite_node *n, struct dr_err *err);
 /* DR_UNKNOWN when the outcome cannot be told; rolled back on every failure. */
 enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err);
+/* Commits and passes the fault point `committed` if `rc` is DR_OK, and rolls back otherwise. */
+enum dr_code sqlite_end_write(struct sqlite_node *n, enum dr_code rc, const char *committed,
+                              struct dr_err *err);
+/* A PRAGMA that every batch asks for; unlike a script's, it stays prepared. */
+enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t *out,
+                                struct dr_err *err);
 /* The mark of a table in the file's state; call inside a transaction. Equal marks of one handle
  * mean that nobody has committed anything to the file between the two calls. 0 stands for no mark.
  */
@@ -168,28 +171,40 @@ int sqlite_column_find(const struct sqlite_open_table *t,
 char *sqlite_quote(struct dr_arena *a, const char *name);
 
 /* ---- rows.c: values in and out, identities, encoded rows ---- */
-void sqlite_query_init(struct sqlite_query *q);
-void sqlite_query_fini(struct sqlite_query *q);
-void sqlite_query_bind(struct sqlite_query *q,
-                       const struct dr_value *v); /* adds "?" and the value */
-/* Prepare the query and bind its values. */
-enum dr_code sqlite_query_start(struct sqlite_node *n, const struct sqlite_query *q,
-                                sqlite3_stmt **out, struct dr_err *err);
-enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, int at, const struct dr_value *v,
-                         struct dr_err *err);
-/* A result column, borrowed until the next step. */
-enum dr_code sqlite_column_value(struct sqlite_node *n, sqlite3_stmt *st, int at,
+void sqlite_add_value(struct dr_sql_script *x, const struct dr_value *v); /* as a parameter */
+enum dr_code sqlite_bind(struct sqlite_node *n, sqlite3_stmt *st, const struct dr_value *value,
+                         size_t count, struct dr_err *err);
+/* `count` result columns from `first` on, borrowed until the next step. */
+enum dr_code sqlite_read_columns(struct sqlite_node *n, sqlite3_stmt *st, int first, uint32_t count,
                                  struct dr_value *out, struct dr_err *err);
+
+/* Takes the text and the parameters of the script's next statement. */
+struct sqlite_statement sqlite_statement(struct sqlite_node *n, struct dr_sql_script *x);
+
+static inline void dr_auto_statement(struct sqlite_statement *s)
+{
+    sqlite_done(s->st);
+}
+
+/* Makes it start again, with these parameters. */
+void sqlite_rewind(const struct sqlite_statement *s, const struct dr_value *value, size_t count);
+bool sqlite_next(const struct sqlite_statement *s); /* false at the end, and after a failure */
+enum dr_code sqlite_read(const struct sqlite_statement *s, int first, uint32_t count,
+                         struct dr_value *out);
+/* Runs a statement without rows again, and sets the script's `count`. */
+enum dr_code sqlite_run(const struct sqlite_statement *s, const struct dr_value *value,
+                        size_t count);
+
 /* Values of an item's key, checked against the table's identity. */
 enum dr_code sqlite_key_decode(const struct sqlite_open_table *t, const struct dr_item *item,
                                struct dr_value *id, struct dr_err *err);
-void sqlite_add_identity_where(const struct sqlite_open_table *t, struct sqlite_query *q,
+void sqlite_add_identity_where(struct dr_sql_script *x, const struct sqlite_open_table *t,
                                const struct dr_value *id);
-/* Look one row up by identity. With `all`, value[column_count] of every column, generated ones too.
- * The values are copied into the arena. */
-enum dr_code sqlite_row_fetch(struct sqlite_node *n, const struct sqlite_open_table *t,
-                              const struct dr_value *id, struct dr_arena *a, struct dr_value *value,
-                              bool *found_out, struct dr_err *err);
+/* Looks one row up by identity, and copies all of its columns, generated ones too, into the arena.
+ * False if there is no such row, and after a failure. */
+bool sqlite_row_fetch(struct sqlite_node *n, struct dr_sql_script *x,
+                      const struct sqlite_open_table *t, const struct dr_value *id,
+                      struct dr_arena *a, struct dr_value *value);
 /* Encode a row: `value` holds all columns in table order. */
 void sqlite_row_encode(const struct sqlite_open_table *t, const struct dr_value *id,
                        const struct dr_value *value, struct dr_value *scratch, struct dr_str *out);
@@ -229,30 +244,28 @@ struct sqlite_span {
 };
 uint32_t sqlite_span_segments(const struct sqlite_span *s);
 /* Adds the conditions of segment `number`. False if it must be empty. */
-bool sqlite_add_segment(struct sqlite_query *q, const struct sqlite_walk *w,
+bool sqlite_add_segment(struct dr_sql_script *x, const struct sqlite_walk *w,
                         const struct sqlite_span *s, uint32_t number, bool *is_first);
-void sqlite_add_filter(struct sqlite_query *q, const struct sqlite_open_table *t,
+void sqlite_add_filter(struct dr_sql_script *x, const struct sqlite_open_table *t,
                        const struct dr_filter *f, bool *is_first);
-void sqlite_add_ref(struct sqlite_query *q, const struct sqlite_ref *r, bool with_plus);
+void sqlite_add_ref(struct dr_sql_script *x, const struct sqlite_ref *r, bool with_plus);
 
 /* ---- spec.c: rows selected by an expression ---- */
 enum dr_code sqlite_spec_parse(const char *text, struct dr_arena *a, struct dr_purge_spec *out,
                                struct dr_err *err);
 /* Whether the spec's key names the rowid rather than a column. */
 bool sqlite_is_rowid(const struct sqlite_open_table *t, const struct dr_purge_spec *spec);
-void sqlite_add_where(struct sqlite_query *q, const struct sqlite_walk *w, bool *is_first);
-/* Does the row with this identity match the walk's expression? */
-enum dr_code sqlite_where_matches(struct sqlite_node *n, const struct sqlite_walk *w,
-                                  const struct dr_value *id, bool *out, struct dr_err *err);
+void sqlite_add_where(struct dr_sql_script *x, const struct sqlite_walk *w, bool *is_first);
+
 /* Sets w->references, if an expression or a filter selects the rows. */
 void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_arena *a);
 /* How many of the rows that the expression and the filter select other tables refer to. */
-enum dr_code sqlite_count_referenced(struct sqlite_node *n, const struct sqlite_walk *w,
-                                     const struct dr_filter *f, uint64_t *out, struct dr_err *err);
+uint64_t sqlite_count_referenced(struct dr_sql_script *x, const struct sqlite_walk *w,
+                                 const struct dr_filter *f);
 /* For each of `count` identities: whether the row exists and nothing refers to it. */
-enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, const struct sqlite_walk *w,
-                                      const struct dr_value *id, uint64_t count, bool *is_free_out,
-                                      struct dr_err *err);
+enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, struct dr_sql_script *x,
+                                      const struct sqlite_walk *w, const struct dr_value *id,
+                                      uint64_t count, bool *is_free_out);
 /* Sets c->serving_index for c->filter, in the arena. */
 enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
                                    struct dr_arena *a, struct dr_collection *c, struct dr_err *err);
@@ -261,8 +274,8 @@ enum dr_code sqlite_survey_spec(void *impl, const char *spec, struct dr_survey *
 
 /* ---- walk.c: order, scan, count ---- */
 /* The statement of a walk that begins after `at` (NULL: at the start), for EXPLAIN. */
-enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value *at,
-                              struct sqlite_query *q, struct dr_err *err);
+enum dr_code sqlite_add_explain(struct dr_sql_script *x, const struct sqlite_walk *w,
+                                const struct dr_value *at);
 /* order.c: everything about how to walk the range; `a` owns the parts. */
 enum dr_code sqlite_walk_plan(struct sqlite_store *s, struct sqlite_node *n,
                               const struct sqlite_open_table *t, const struct dr_range *r,
@@ -272,9 +285,6 @@ bool sqlite_row_selected(const struct sqlite_walk *w, const struct dr_range *r,
                          const struct dr_value *value);
 enum dr_code sqlite_filter_check(const struct sqlite_open_table *t, const struct dr_filter *f,
                                  const char *collection, struct dr_err *err);
-/* Rows of the whole table that the filter (may be NULL) selects. */
-enum dr_code sqlite_count_table(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                const struct dr_filter *f, uint64_t *out, struct dr_err *err);
 enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err);
 enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
@@ -292,8 +302,8 @@ extern const struct dr_legal_ops sqlite_legal_ops;
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err);
 /* How many rows the expression and the filter (both may be NULL) select among the held ones. */
-enum dr_code sqlite_count_held(struct sqlite_node *n, const struct sqlite_walk *w,
-                               const struct dr_filter *f, uint64_t *out, struct dr_err *err);
+uint64_t sqlite_count_held(struct sqlite_node *n, struct dr_sql_script *x,
+                           const struct sqlite_walk *w, const struct dr_filter *f);
 
 /* ---- twins.c ---- */
 /* Completes the rows without a key of a batch that was just read, in the same transaction. */

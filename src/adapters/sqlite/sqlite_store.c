@@ -32,41 +32,37 @@ static void close_store(void *impl)
         sqlite_node_destroy(s->node[i]);
     }
     dr_free(s->node);
-    dr_sqlite_close(&s->layout);
+    sqlite_node_destroy(s->layout);
     dr_free(s->path);
 }
 
-/* A plain file has one node, which takes over the open connection. */
-static enum dr_code make_main_node(struct sqlite_store *s, struct dr_err *err)
+/* A plain file has one node, which takes over the connection. */
+static enum dr_code open_file(struct sqlite_store *s, struct dr_err *err)
 {
-    s->node = dr_calloc(1, sizeof(struct sqlite_node *));
-    struct sqlite_node *n = sqlite_node_create("main", s->path);
-    s->node[0] = n;
-    s->node_count = 1;
-    dr_sqlite_close(&s->layout);
-    return sqlite_node_connect(n, err);
+    s->layout = sqlite_node_create("main", s->path);
+    DR_TRY(sqlite_node_open(s->layout, err));
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->layout->db, NULL, err);
+    s->is_plain =
+        dr_sql_number(&x, "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'") ==
+        0;
+    if (s->is_plain) {
+        s->node = dr_memdup(&s->layout, sizeof(struct sqlite_node *));
+        s->node_count = 1;
+        s->layout = NULL;
+    }
+    return x.rc;
 }
 
 static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *err)
 {
     const char *path = dr_url_is_file(url) ? dr_url_file(url) : url;
-    int64_t is_layout = 0;
     *impl_out = NULL;
     if (path[0] == '\0') {
         return dr_fail(err, DR_INPUT, "\"%s\" names no file; write sqlite:/path/to/file.db", url);
     }
     struct sqlite_store *s = dr_calloc(1, sizeof *s);
     s->path = dr_strdup(path);
-    enum dr_code rc = sqlite_connect(&s->layout, path, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_int(&s->layout,
-                           "SELECT 1 FROM pragma_table_info('drover_shards') WHERE name = 'path'",
-                           0, &is_layout, err);
-    }
-    s->is_plain = is_layout == 0;
-    if (rc == DR_OK && s->is_plain) {
-        rc = make_main_node(s, err);
-    }
+    const enum dr_code rc = open_file(s, err);
     if (rc != DR_OK) {
         close_store(s);
         return rc;
@@ -78,8 +74,7 @@ static enum dr_code open_store(const char *url, void **impl_out, struct dr_err *
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
-    struct sqlite_store *s = impl;
-    return sqlite_epoch(s, collection, epoch_out, err);
+    return sqlite_epoch(impl, collection, epoch_out, err);
 }
 
 static uint64_t bytes_of_wal(const char *path)
@@ -181,19 +176,11 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
 {
     const struct sqlite_store *s = impl;
     struct sqlite_node *n = NULL;
-    struct dr_sqldb *db = NULL;
     if (!s->is_plain) {
         return DR_OK;
     }
-    enum dr_code rc = sqlite_node_find(impl, "main", &n, err);
-    if (rc == DR_OK) {
-        rc = sqlite_node_wrap(n, &db, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_table_measure(db, size, err);
-    }
-    dr_sqldb_close(db);
-    return rc;
+    DR_TRY(sqlite_node_find(impl, "main", &n, err));
+    return dr_sql_table_measure(n->db, size, err);
 }
 
 static const struct dr_store_ops ops = {

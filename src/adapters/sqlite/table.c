@@ -4,21 +4,13 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "sql/text/sqltext.h"
 
 char *sqlite_quote(struct dr_arena *a, const char *name)
 {
-    char *out = dr_arena_alloc(a, 2 * strlen(name) + 3);
-    char *at = out;
-    *at++ = '"';
-    for (const char *c = name; *c != '\0'; c++) {
-        if (*c == '"') {
-            *at++ = '"';
-        }
-        *at++ = *c;
-    }
-    *at++ = '"';
-    *at = '\0';
-    return out;
+    DR_AUTO(str) struct dr_str text = {0};
+    dr_sql_quote_name(&text, name);
+    return dr_arena_strdup(a, text.data);
 }
 
 int sqlite_column_find(const struct sqlite_open_table *t, const char *name)
@@ -58,7 +50,6 @@ static void derive_columns(struct sqlite_open_table *t)
         const struct dr_sql_column *c = &from->column[i];
         t->column[t->column_count++] = (struct sqlite_column){
             c->name, c->quoted, affinity_of(c->type), c->is_generated, c->is_archived};
-        t->stored_count += !c->is_generated;
         t->archived_count += c->is_archived;
     }
     t->declared_key_count = from->key.count;
@@ -121,7 +112,7 @@ static void derive_indexes(struct sqlite_open_table *t)
     t->id[t->id_count++] = (struct sqlite_ref){t->rowid, SQLITE_AFF_INTEGER, true, t->rowid_column};
 }
 
-/* NULL on a failure. */
+/* NULL if a name is not UTF-8. */
 static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct dr_sql_table *from)
 {
     struct dr_arena *a = from->arena;
@@ -143,18 +134,12 @@ static struct sqlite_open_table *derive_table(const struct dr_sqldb *db, struct 
         .index = dr_arena_alloc(a, (from->index_count + 1) * sizeof *made.index),
         .schema_text = dr_sql_batch_schema(db, from, a),
         .declared_key = dr_arena_alloc(a, room * sizeof *made.declared_key)};
-    struct sqlite_open_table *t = dr_arena_memdup(a, &made, sizeof made);
-    if (t->quoted == NULL || t->column == NULL || t->id == NULL || t->index == NULL ||
-        t->schema_text == NULL || t->declared_key == NULL) {
+    if (made.schema_text == NULL) {
         return NULL;
     }
+    struct sqlite_open_table *t = dr_arena_memdup(a, &made, sizeof made);
     derive_columns(t);
     derive_indexes(t);
-    for (uint32_t i = 0; t->is_without_rowid && i < t->id_count; i++) {
-        if (t->id[i].sql == NULL) {
-            return NULL;
-        }
-    }
     return t;
 }
 
@@ -162,10 +147,8 @@ static enum dr_code create_table(struct sqlite_node *n, const char *name, int64_
                                  struct sqlite_open_table **out, struct dr_err *err)
 {
     struct dr_sql_table *described = NULL;
-    enum dr_code rc = sqlite_node_open_loader(n, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_table_read(n->db, "main", name, DR_SQL_FOR_GUARDS, &described, err);
-    }
+    const enum dr_code rc =
+        dr_sql_table_read(n->db, "main", name, DR_SQL_FOR_GUARDS, &described, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
         return dr_fail(err, rc, "node %s (%s): there is no table \"%s\"", n->name, n->path, name);
@@ -187,25 +170,12 @@ void sqlite_table_destroy(struct sqlite_open_table *t)
     }
 }
 
-static enum dr_code read_schema_version(struct sqlite_node *n, int64_t *out, struct dr_err *err)
-{
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sqlite_prepare(n, "PRAGMA schema_version", &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
-    }
-    *out = rc == DR_OK && is_row ? sqlite3_column_int64(st, 0) : -1;
-    sqlite_done(st);
-    return rc;
-}
-
 enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
                               const struct sqlite_open_table **out, struct dr_err *err)
 {
     int64_t version = 0;
     *out = NULL;
-    DR_TRY(read_schema_version(n, &version, err));
+    DR_TRY(sqlite_read_pragma(n, "PRAGMA schema_version", &version, err));
     uint32_t slot = n->table_next % SQLITE_TABLES_MAX;
     for (uint32_t i = 0; i < SQLITE_TABLES_MAX; i++) {
         if (n->table[i] != NULL && strcmp(n->table[i]->name, name) == 0) {
@@ -218,11 +188,11 @@ enum dr_code sqlite_table_get(struct sqlite_node *n, const char *name,
     }
     struct sqlite_open_table *t = NULL;
     DR_TRY(create_table(n, name, version, &t, err));
-    enum dr_code rc = DR_OK;
-    if (rc == DR_OK && (rc = sqlite_read_legal(n, t, err)) != DR_OK) {
+    const enum dr_code rc = sqlite_read_legal(n, t, err);
+    if (rc != DR_OK) {
         sqlite_table_destroy(t);
+        return rc;
     }
-    DR_TRY(rc);
     n->table_next += slot == n->table_next % SQLITE_TABLES_MAX;
     sqlite_table_destroy(n->table[slot]);
     n->table[slot] = t;

@@ -97,30 +97,34 @@ static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t 
     return DR_OK;
 }
 
+static void dr_auto_hashes(struct census *c)
+{
+    dr_free(c->hash);
+    dr_str_fini(&c->text);
+}
+
 static enum dr_code take_census(struct sqlite_node *n, const struct sqlite_walk *w,
                                 const struct dr_range *r, struct dr_err *err)
 {
-    struct census c = {.shares = 1};
+    DR_AUTO(hashes) struct census c = {.shares = 1};
     struct sqlite_twins *t = n->twins;
     enum dr_code rc = sqlite_walk_rows(n, w, r, take_row, &c, err);
     if (rc == DR_STOPPED) {
         uint64_t rows = 0;
+        dr_err_clear(err);
         rc = sqlite_walk_rows(n, w, r, count_row, &rows, err);
         c.shares = rows / HASHES_MAX + 2;
         c.count = 0;
     }
-    for (; rc == DR_OK && c.share < c.shares; c.share++) {
-        rc = c.shares == 1 ? DR_OK : sqlite_walk_rows(n, w, r, take_row, &c, err);
-        if (rc == DR_OK) {
-            keep_repeated(t, &c);
-        }
+    DR_TRY(rc);
+    for (; c.share < c.shares; c.share++) {
+        DR_TRY(c.shares == 1 ? DR_OK : sqlite_walk_rows(n, w, r, take_row, &c, err));
+        keep_repeated(t, &c);
     }
     if (t->count > 1) {
         qsort(t->twin, t->count, sizeof *t->twin, compare_hashes);
     }
-    dr_free(c.hash);
-    dr_str_fini(&c.text);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- batches ---- */
@@ -135,23 +139,22 @@ static enum dr_code decode_item(const struct sqlite_open_table *t, const struct 
 /* SQLite allows NULL in a primary key. Such a row has no key either. */
 static bool has_key(const struct sqlite_open_table *t, const struct dr_value *row)
 {
-    bool is_so = t->declared_key_count > 0;
-    for (uint32_t k = 0; is_so && k < t->declared_key_count; k++) {
-        is_so = row[t->declared_key[k]].type != DR_V_NULL;
+    bool is_complete = t->declared_key_count > 0;
+    for (uint32_t k = 0; is_complete && k < t->declared_key_count; k++) {
+        is_complete = row[t->declared_key[k]].type != DR_V_NULL;
     }
-    return is_so;
+    return is_complete;
 }
 
 static enum dr_code find_keyless(const struct sqlite_open_table *t, const struct dr_batch *batch,
                                  struct dr_value *row, bool *is_found_out, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
     *is_found_out = false;
-    for (uint64_t i = 0; rc == DR_OK && !*is_found_out && i < batch->count; i++) {
-        rc = decode_item(t, &batch->item[i], row, err);
-        *is_found_out = rc == DR_OK && !has_key(t, row);
+    for (uint64_t i = 0; !*is_found_out && i < batch->count; i++) {
+        DR_TRY(decode_item(t, &batch->item[i], row, err));
+        *is_found_out = !has_key(t, row);
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_open_table *t,
@@ -159,22 +162,21 @@ static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_o
 {
     DR_AUTO(str) struct dr_str text = {0};
     DR_AUTO(free) struct twin **found = dr_calloc(batch->count + 1, sizeof(struct twin *));
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        rc = decode_item(t, &batch->item[i], row, err);
-        uint64_t hash = rc == DR_OK ? hash_row(row, t->archived_count, &text) : 0;
+    for (uint64_t i = 0; i < batch->count; i++) {
+        DR_TRY(decode_item(t, &batch->item[i], row, err));
+        const uint64_t hash = hash_row(row, t->archived_count, &text);
         found[i] = bsearch(&hash, twins->twin, twins->count, sizeof *twins->twin, compare_hashes);
         if (found[i] != NULL) {
             found[i]->count--;
         }
     }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    for (uint64_t i = 0; i < batch->count; i++) {
         if (found[i] != NULL && found[i]->count > 0) {
             DR_TRY(dr_sql_batch_note_twins(batch, i, found[i]->count, row, t->archived_count + 1,
                                            err));
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static uint64_t name_position(const struct sqlite_open_table *t, const struct dr_cursor *at)

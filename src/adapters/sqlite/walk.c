@@ -90,100 +90,77 @@ static enum dr_code make_span(const struct sqlite_walk *w, const struct dr_range
     return DR_OK;
 }
 
-static void add_from(struct sqlite_query *q, const struct sqlite_walk *w)
+static void add_from(struct dr_sql_script *x, const struct sqlite_walk *w)
 {
-    dr_str_addf(&q->text, " FROM %s", w->table->quoted);
+    dr_str_addf(&x->text, " FROM %s", w->table->quoted);
     /* A partial index can only be forced together with the expression that implies it. */
     if (w->index != NULL && (!w->is_listed || w->where != NULL)) {
-        dr_str_addf(&q->text, " INDEXED BY %s", w->index);
+        dr_str_addf(&x->text, " INDEXED BY %s", w->index);
     } else if (w->is_own_tree) {
-        dr_str_add(&q->text, " NOT INDEXED");
+        dr_str_add(&x->text, " NOT INDEXED");
+    }
+}
+
+/* Continues a SELECT with its table and the conditions of a segment. Discards it, and returns
+ * false, if the segment must be empty. */
+static bool add_segment(struct dr_sql_script *x, const struct sqlite_walk *w,
+                        const struct sqlite_span *span, uint32_t number, bool *is_first)
+{
+    add_from(x, w);
+    const bool is_possible = sqlite_add_segment(x, w, span, number, is_first);
+    if (!is_possible) {
+        dr_sql_discard(x);
+    }
+    return is_possible;
+}
+
+static void add_selection(struct dr_sql_script *x, const struct sqlite_walk *w,
+                          const struct dr_filter *f, bool is_first)
+{
+    sqlite_add_filter(x, w->table, f, &is_first);
+    sqlite_add_where(x, w, &is_first);
+    if (w->references.none != NULL) {
+        dr_str_addf(&x->text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
     }
 }
 
 /* ---- count ---- */
 
-static enum dr_code run_count(struct sqlite_node *n, struct sqlite_query *q, uint64_t *total,
-                              struct dr_err *err)
+/* Inside the read transaction. */
+static enum dr_code run_count(struct sqlite_store *s, struct sqlite_node *n, const char *name,
+                              const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    enum dr_code rc = sqlite_query_start(n, q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&n->sql, st, &is_row, err);
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    const struct sqlite_open_table *t = NULL;
+    struct sqlite_walk w;
+    struct sqlite_span span;
+    DR_TRY(sqlite_table_usable(n, name, &t, err));
+    DR_TRY(sqlite_walk_plan(s, n, t, r, x.arena, &w, err));
+    if (r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
+        !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
+        sqlite_plan_references(&w, false, x.arena);
     }
-    if (rc == DR_OK && is_row) {
-        *total += (uint64_t)sqlite3_column_int64(st, 0);
-    }
-    sqlite_done(st);
-    return rc;
-}
-
-enum dr_code sqlite_count_table(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                const struct dr_filter *f, uint64_t *out, struct dr_err *err)
-{
-    struct sqlite_query q;
-    bool is_first = true;
-    *out = 0;
-    sqlite_query_init(&q);
-    dr_str_addf(&q.text, "SELECT count(*) FROM %s", t->quoted);
-    sqlite_add_filter(&q, t, f, &is_first);
-    enum dr_code rc = run_count(n, &q, out, err);
-    sqlite_query_fini(&q);
-    return rc;
-}
-
-static enum dr_code count_span(struct sqlite_node *n, const struct sqlite_walk *w,
-                               const struct sqlite_span *span, const struct dr_filter *f,
-                               uint64_t *out, struct dr_err *err)
-{
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(span); i++) {
-        struct sqlite_query q;
+    DR_TRY(make_span(&w, r, NULL, NULL, &span, err));
+    for (uint32_t i = 0; i < sqlite_span_segments(&span); i++) {
         bool is_first = true;
-        sqlite_query_init(&q);
-        dr_str_add(&q.text, "SELECT count(*)");
-        add_from(&q, w);
-        if (sqlite_add_segment(&q, w, span, i, &is_first)) {
-            sqlite_add_filter(&q, w->table, f, &is_first);
-            sqlite_add_where(&q, w, &is_first);
-            if (w->references.none != NULL) {
-                dr_str_addf(&q.text, " %s %s", is_first ? "WHERE" : "AND", w->references.none);
-            }
-            rc = run_count(n, &q, out, err);
+        dr_str_add(&x.text, "SELECT count(*)");
+        if (add_segment(&x, &w, &span, i, &is_first)) {
+            add_selection(&x, &w, r->filter, is_first);
+            *out += (uint64_t)dr_sql_send_number(&x);
         }
-        sqlite_query_fini(&q);
     }
-    return rc;
+    return x.rc;
 }
 
 enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, struct dr_err *err)
 {
-    struct sqlite_store *s = impl;
     struct sqlite_node *n = NULL;
-    const struct sqlite_open_table *t = NULL;
     const char *name = NULL;
-    struct sqlite_walk w;
-    struct sqlite_span span;
     *out = 0;
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(SCAN_BLOCK_BYTES);
-    DR_TRY(sqlite_node_find(s, r->node, &n, err));
-    DR_TRY(sqlite_table_name(s, r->collection, &name, err));
+    DR_TRY(sqlite_node_find(impl, r->node, &n, err));
+    DR_TRY(sqlite_table_name(impl, r->collection, &name, err));
     DR_TRY(sqlite_begin_read(n, err));
-    enum dr_code rc = sqlite_table_usable(n, name, &t, err);
-    if (rc == DR_OK) {
-        rc = sqlite_walk_plan(s, n, t, r, a, &w, err);
-    }
-    if (rc == DR_OK && r->filter == NULL && w.where == NULL && dr_legal_has_holds(n->holds) &&
-        !n->holds->is_inverted) { /* the parents of held rows are meant to stay */
-        sqlite_plan_references(&w, false, a);
-    }
-    if (rc == DR_OK) {
-        rc = make_span(&w, r, NULL, NULL, &span, err);
-    }
-    if (rc == DR_OK) {
-        rc = count_span(n, &w, &span, r->filter, out, err);
-    }
+    const enum dr_code rc = run_count(impl, n, name, r, out, err);
     sqlite_end_read(n);
     return rc;
 }
@@ -194,11 +171,11 @@ enum dr_code sqlite_count(void *impl, const struct dr_range *r, uint64_t *out, s
 static bool tells_twins_apart(const char *where)
 {
     static const char *const names[] = {"rowid", "_rowid_", "oid", "random", "randomblob"};
-    bool is_so = false;
+    bool is_named = false;
     for (size_t i = 0; where != NULL && i < sizeof names / sizeof names[0]; i++) {
-        is_so = is_so || dr_sql_has_name(where, names[i]);
+        is_named = is_named || dr_sql_has_name(where, names[i]);
     }
-    return is_so;
+    return is_named;
 }
 
 enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w,
@@ -211,27 +188,23 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
     whole.last.parts = 0;
     whole.where = tells_twins_apart(w->where) ? NULL : w->where;
     DR_TRY(make_span(&whole, r, NULL, NULL, &span, err));
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < sqlite_span_segments(&span); i++) {
-        struct sqlite_query q;
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(n->db, NULL, err);
+    for (uint32_t i = 0; i < sqlite_span_segments(&span); i++) {
         bool is_first = true;
         const char *before = "SELECT ";
-        sqlite_query_init(&q);
         for (uint32_t k = 0; k < t->column_count; k++) {
             if (t->column[k].is_archived) {
-                dr_str_addf(&q.text, "%s%s", before, t->column[k].quoted);
+                dr_str_addf(&x.text, "%s%s", before, t->column[k].quoted);
                 before = ", ";
             }
         }
-        add_from(&q, &whole);
-        if (sqlite_add_segment(&q, &whole, &span, i, &is_first)) {
-            sqlite_add_filter(&q, t, r->filter, &is_first);
-            sqlite_add_where(&q, &whole, &is_first);
-            rc = dr_sqldb_query(n->db, q.text.data, q.bind, q.bind_count, row, arg, err);
+        if (add_segment(&x, &whole, &span, i, &is_first)) {
+            sqlite_add_filter(&x, t, r->filter, &is_first);
+            sqlite_add_where(&x, &whole, &is_first);
+            DR_TRY(dr_sql_send(&x, row, arg));
         }
-        sqlite_query_fini(&q);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* ---- scan ---- */
@@ -243,14 +216,14 @@ struct scan {
     const struct dr_range *range;
     const struct dr_budget *budget;
     struct dr_batch *batch;
-    struct dr_arena *arena;
+    struct dr_sql_script sql;
     struct dr_arena *row_arena; /* wide rows only */
     struct sqlite_walk walk;
     struct sqlite_span span;
     dr_mono_ms started;
     uint32_t stored;         /* archived columns in the result */
     bool is_wide;            /* values are fetched row by row: too many columns for one result */
-    struct sqlite_ref *more; /* result columns behind the stored ones */
+    struct sqlite_ref *more; /* result columns after the stored ones */
     uint32_t more_count;
     int *id_at; /* result column of each part */
     int *ref_at;
@@ -289,7 +262,7 @@ static void prepare_scan(struct scan *c)
 {
     const struct sqlite_open_table *t = c->walk.table;
     uint32_t refs = c->walk.ref_count;
-    struct dr_arena *a = c->arena;
+    struct dr_arena *a = c->sql.arena;
     uint32_t limit = (uint32_t)sqlite3_limit(c->node->sql.db, SQLITE_LIMIT_COLUMN, -1);
     c->is_wide = c->budget->with_values && t->archived_count + t->id_count + refs + 1 > limit;
     c->stored = c->budget->with_values && !c->is_wide ? t->archived_count : 0;
@@ -313,69 +286,64 @@ static void prepare_scan(struct scan *c)
     }
 }
 
-static void add_columns(const struct scan *c, struct sqlite_query *q)
+static void add_columns(const struct scan *c, struct dr_sql_script *x)
 {
     const struct sqlite_open_table *t = c->walk.table;
     const char *comma = "";
-    dr_str_add(&q->text, "SELECT ");
+    dr_str_add(&x->text, "SELECT ");
     for (uint32_t i = 0; c->stored > 0 && i < t->column_count; i++) {
         if (t->column[i].is_archived) {
-            dr_str_addf(&q->text, "%s%s", comma, t->column[i].quoted);
+            dr_str_addf(&x->text, "%s%s", comma, t->column[i].quoted);
             comma = ", ";
         }
     }
     for (uint32_t i = 0; i < c->more_count; i++) {
-        dr_str_addf(&q->text, "%s%s", comma, c->more[i].sql);
+        dr_str_addf(&x->text, "%s%s", comma, c->more[i].sql);
         comma = ", ";
     }
 }
 
-/* With `is_sorted` the order does not tempt SQLite to read another index. */
-static void add_order(struct sqlite_query *q, const struct sqlite_walk *w, bool is_sorted)
+/* With `is_namedrted` the order does not tempt SQLite to read another index. */
+static void add_order(struct dr_sql_script *x, const struct sqlite_walk *w, bool is_namedrted)
 {
-    dr_str_add(&q->text, " ORDER BY ");
+    dr_str_add(&x->text, " ORDER BY ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_add(&q->text, i == 0 ? "" : ", ");
-        sqlite_add_ref(q, &w->ref[i], is_sorted);
+        dr_str_add(&x->text, i == 0 ? "" : ", ");
+        sqlite_add_ref(x, &w->ref[i], is_namedrted);
     }
 }
 
-static void finish_scan(const struct scan *c, struct sqlite_query *q, bool is_first)
+static void finish_scan(const struct scan *c, struct dr_sql_script *x, bool is_first)
 {
-    sqlite_add_filter(q, c->walk.table, c->range->filter, &is_first);
-    sqlite_add_where(q, &c->walk, &is_first);
-    if (c->walk.references.none != NULL) {
-        dr_str_addf(&q->text, " %s %s", is_first ? "WHERE" : "AND", c->walk.references.none);
-    }
-    add_order(q, &c->walk, c->walk.is_listed);
+    add_selection(x, &c->walk, c->range->filter, is_first);
+    add_order(x, &c->walk, c->walk.is_listed);
     /* One extra row shows whether the range ends here. Without an index, the limit bounds the
      * sort. */
     uint64_t left = c->budget->items_max - c->batch->count;
     struct dr_value limit = {.type = DR_V_INT,
                              .i = left < (uint64_t)INT64_MAX ? (int64_t)left + 1 : INT64_MAX};
-    dr_str_add(&q->text, " LIMIT ");
-    sqlite_query_bind(q, &limit);
+    dr_str_add(&x->text, " LIMIT ");
+    sqlite_add_value(x, &limit);
 }
 
-enum dr_code sqlite_walk_text(const struct sqlite_walk *w, const struct dr_value *at,
-                              struct sqlite_query *q, struct dr_err *err)
+enum dr_code sqlite_add_explain(struct dr_sql_script *x, const struct sqlite_walk *w,
+                                const struct dr_value *at)
 {
     struct sqlite_span span;
-    struct dr_range open = {.collection = w->table->name};
-    struct dr_cursor from = {0};
+    const struct dr_range open = {.collection = w->table->name};
     bool is_first = true;
-    DR_TRY(make_span(w, &open, &from, NULL, &span, err));
+    DR_TRY(make_span(w, &open, NULL, NULL, &span, x->err));
     if (at != NULL) {
         span.low = at;
         span.low_count = w->ref_count;
         span.is_low_inside = false;
     }
-    dr_str_add(&q->text, "EXPLAIN QUERY PLAN SELECT *");
-    add_from(q, w);
-    if (sqlite_add_segment(q, w, &span, sqlite_span_segments(&span) - 1, &is_first)) {
-        sqlite_add_where(q, w, &is_first);
+    dr_str_add(&x->text, "EXPLAIN QUERY PLAN SELECT *");
+    add_from(x, w);
+    if (sqlite_add_segment(x, w, &span, sqlite_span_segments(&span) - 1, &is_first)) {
+        sqlite_add_where(x, w, &is_first);
     }
-    add_order(q, w, false);
+    add_order(x, w, false);
     return DR_OK;
 }
 
@@ -398,10 +366,11 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
 }
 
 /* `at` is the result column of the hashed field; the stored hash is c->at[0], the row c->id. */
-static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct dr_err *err)
+static enum dr_code check_hash(struct scan *c, const struct sqlite_statement *rows, int at,
+                               struct dr_err *err)
 {
     struct dr_value v;
-    DR_TRY(sqlite_column_value(c->node, st, at, &v, err));
+    DR_TRY(sqlite_read(rows, at, 1, &v));
     int64_t right = dr_value_hash(&v);
     const struct dr_value *stored = &c->at[0];
     return stored->type == DR_V_INT && stored->i == right ? DR_OK
@@ -413,53 +382,38 @@ static enum dr_code check_hash(struct scan *c, sqlite3_stmt *st, int at, struct 
 static enum dr_code check_unhashed(struct scan *c, const char *condition, struct dr_err *err)
 {
     const struct sqlite_open_table *t = c->walk.table;
-    struct sqlite_query q;
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    int at = 0;
-    sqlite_query_init(&q);
-    dr_str_add(&q.text, "SELECT ");
+    struct dr_sql_script *x = &c->sql;
+    dr_str_add(&x->text, "SELECT ");
     for (uint32_t i = 0; i < t->id_count; i++) {
-        dr_str_addf(&q.text, "%s, ", t->id[i].sql);
+        dr_str_addf(&x->text, "%s, ", t->id[i].sql);
     }
-    dr_str_addf(&q.text, "%s, %s", c->walk.ref[0].sql, t->column[c->walk.hashed_column].quoted);
-    add_from(&q, &c->walk);
-    dr_str_addf(&q.text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
-    enum dr_code rc = sqlite_query_start(c->node, &q, &st, err);
-    if (rc == DR_OK) {
-        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
+    dr_str_addf(&x->text, "%s, %s", c->walk.ref[0].sql, t->column[c->walk.hashed_column].quoted);
+    add_from(x, &c->walk);
+    dr_str_addf(&x->text, " WHERE %s COLLATE BINARY %s LIMIT 1", c->walk.ref[0].sql, condition);
+    DR_AUTO(statement) struct sqlite_statement row = sqlite_statement(c->node, x);
+    if (!sqlite_next(&row)) {
+        return x->rc;
     }
-    for (uint32_t i = 0; rc == DR_OK && is_row && i < t->id_count; i++) {
-        rc = sqlite_column_value(c->node, st, at++, &c->id[i], err);
-    }
-    if (rc == DR_OK && is_row) {
-        rc = sqlite_column_value(c->node, st, at++, &c->at[0], err);
-        if (rc == DR_OK) {
-            rc = check_hash(c, st, at, err);
-        }
-    }
-    sqlite_done(st);
-    sqlite_query_fini(&q);
-    return rc;
+    DR_TRY(sqlite_read(&row, 0, t->id_count, c->id));
+    DR_TRY(sqlite_read(&row, (int)t->id_count, 1, c->at));
+    return check_hash(c, &row, (int)t->id_count + 1, err);
 }
 
 /* The row's encoding into row_text. */
-static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
+static enum dr_code read_values(struct scan *c, const struct sqlite_statement *rows)
 {
     const struct sqlite_open_table *t = c->walk.table;
     dr_str_clear(&c->row_text);
     if (c->is_wide) {
-        bool is_found = false;
         dr_arena_reset(c->row_arena);
-        DR_TRY(sqlite_row_fetch(c->node, t, c->id, c->row_arena, c->value, &is_found, err));
+        const bool is_found = sqlite_row_fetch(c->node, &c->sql, t, c->id, c->row_arena, c->value);
+        DR_TRY(c->sql.rc);
         assert(is_found); /* the same read transaction */
         sqlite_row_encode(t, c->id, c->value, c->row, &c->row_text);
         return DR_OK;
     }
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < c->stored; i++) {
-        DR_TRY(sqlite_column_value(c->node, st, (int)i, &c->row[count++], err));
-    }
+    uint32_t count = c->stored;
+    DR_TRY(sqlite_read(rows, 0, count, c->row));
     if (sqlite_has_hidden_rowid(t)) {
         c->row[count++] = c->id[0];
     }
@@ -468,25 +422,24 @@ static enum dr_code read_values(struct scan *c, sqlite3_stmt *st, struct dr_err 
 }
 
 /* Adds the current row to the batch, or marks the batch as full. */
-static enum dr_code take_row(struct scan *c, sqlite3_stmt *st, struct dr_err *err)
+static enum dr_code take_row(struct scan *c, const struct sqlite_statement *rows,
+                             struct dr_err *err)
 {
     const struct sqlite_open_table *t = c->walk.table;
-    enum dr_code rc = DR_OK;
     bool with_values = c->budget->with_values;
-    for (uint32_t i = 0; rc == DR_OK && i < t->id_count; i++) {
-        rc = sqlite_column_value(c->node, st, c->id_at[i], &c->id[i], err);
+    for (uint32_t i = 0; i < t->id_count; i++) {
+        DR_TRY(sqlite_read(rows, c->id_at[i], 1, &c->id[i]));
     }
-    for (uint32_t i = 0; rc == DR_OK && i < c->walk.ref_count; i++) {
-        rc = sqlite_column_value(c->node, st, c->ref_at[i], &c->at[i], err);
+    for (uint32_t i = 0; i < c->walk.ref_count; i++) {
+        DR_TRY(sqlite_read(rows, c->ref_at[i], 1, &c->at[i]));
     }
-    if (rc == DR_OK && c->walk.hashed_column >= 0) {
-        rc = check_hash(c, st, c->hashed_at, err);
+    if (c->walk.hashed_column >= 0) {
+        DR_TRY(check_hash(c, rows, c->hashed_at, err));
     }
     dr_str_clear(&c->key_text);
     dr_values_encode(c->id, t->id_count, &c->key_text);
-    DR_TRY(rc);
     if (with_values) {
-        DR_TRY(read_values(c, st, err));
+        DR_TRY(read_values(c, rows));
     }
     uint64_t bytes = c->key_text.len + (with_values ? c->row_text.len : 0);
     if (c->batch->count > 0 && c->batch->bytes + bytes > c->budget->bytes_max) {
@@ -518,61 +471,44 @@ static bool is_spent(const struct scan *c)
 }
 
 /* Completes the query for the next rows, and runs it. */
-static enum dr_code read_rows(struct scan *c, struct sqlite_query *q, bool is_first,
-                              struct dr_err *err)
+static enum dr_code read_rows(struct scan *c, bool is_first, struct dr_err *err)
 {
-    sqlite3_stmt *st = NULL;
-    bool is_row = false;
-    finish_scan(c, q, is_first);
-    enum dr_code rc = sqlite_query_start(c->node, q, &st, err);
-    while (rc == DR_OK && !c->is_full) {
+    finish_scan(c, &c->sql, is_first);
+    DR_AUTO(statement) struct sqlite_statement rows = sqlite_statement(c->node, &c->sql);
+    while (!c->is_full) {
         /* With a filter, looking whether more follows could mean reading the rest of the table. */
-        if (is_picky(c) && is_spent(c)) {
-            c->is_full = true;
+        c->is_full = is_picky(c) && is_spent(c);
+        if (c->is_full || !sqlite_next(&rows)) {
             break;
         }
-        rc = dr_sqlite_step(&c->node->sql, st, &is_row, err);
-        if (rc != DR_OK || !is_row) {
-            break;
-        }
-        if (is_spent(c)) {
-            c->is_full = true;
-            break;
-        }
-        rc = take_row(c, st, err);
+        c->is_full = is_spent(c);
+        DR_TRY(c->is_full ? DR_OK : take_row(c, &rows, err));
     }
-    sqlite_done(st);
-    return rc;
+    return c->sql.rc;
 }
 
 static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err *err)
 {
     const struct scan *c = arg;
     const struct sqlite_walk *w = &c->walk;
-    struct sqlite_query q;
     bool is_first = false;
-    sqlite_query_init(&q);
+    /* Not the script of the scan, which goes on when the list stops this statement. */
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(c->node->db, NULL, err);
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_addf(&q.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
+        dr_str_addf(&x.text, "%s%s", i == 0 ? "SELECT " : ", ", w->ref[i].sql);
     }
-    add_from(&q, w);
-    dr_str_add(&q.text, " WHERE (0");
+    add_from(&x, w);
+    dr_str_add(&x.text, " WHERE (0");
     for (uint32_t i = 0; i < sqlite_span_segments(&c->span); i++) {
-        dr_str_add(&q.text, " OR 1");
-        bool is_possible = sqlite_add_segment(&q, w, &c->span, i, &is_first);
-        dr_str_add(&q.text, is_possible ? "" : " AND 0");
+        dr_str_add(&x.text, " OR 1");
+        bool is_possible = sqlite_add_segment(&x, w, &c->span, i, &is_first);
+        dr_str_add(&x.text, is_possible ? "" : " AND 0");
     }
-    dr_str_add(&q.text, ") IS TRUE"); /* so that SQLite does not search by the key instead */
-    sqlite_add_filter(&q, w->table, c->range->filter, &is_first);
-    sqlite_add_where(&q, w, &is_first);
-    add_order(&q, w, true);
-    enum dr_code rc = sqlite_node_open_loader(c->node, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_query(c->node->db, q.text.data, q.bind, q.bind_count, dr_key_list_add, list,
-                            err);
-    }
-    sqlite_query_fini(&q);
-    return rc;
+    dr_str_add(&x.text, ") IS TRUE"); /* so that SQLite does not search by the key instead */
+    sqlite_add_filter(&x, w->table, c->range->filter, &is_first);
+    sqlite_add_where(&x, w, &is_first);
+    add_order(&x, w, true);
+    return dr_sql_send(&x, dr_key_list_add, list);
 }
 
 /* Where a position has this part of the identity. */
@@ -585,20 +521,20 @@ static uint32_t find_ref(const struct sqlite_walk *w, const struct sqlite_ref *i
     return i;
 }
 
-static void add_keys(struct sqlite_query *q, const struct sqlite_walk *w,
+static void add_keys(struct dr_sql_script *x, const struct sqlite_walk *w,
                      const struct dr_value *position, uint32_t count)
 {
     const struct sqlite_open_table *t = w->table;
     for (uint32_t k = 0; k < t->id_count; k++) {
-        dr_str_addf(&q->text, "%scolumn%u AS drover_key_%u", k == 0 ? "(SELECT " : ", ", k + 1, k);
+        dr_str_addf(&x->text, "%scolumn%u AS drover_key_%u", k == 0 ? "(SELECT " : ", ", k + 1, k);
     }
     for (uint32_t i = 0; i < count; i++) {
         for (uint32_t k = 0; k < t->id_count; k++) {
-            dr_str_add(&q->text, k > 0 ? "," : i > 0 ? "),(" : " FROM (VALUES (");
-            sqlite_query_bind(q, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
+            dr_str_add(&x->text, k > 0 ? "," : i > 0 ? "),(" : " FROM (VALUES (");
+            sqlite_add_value(x, &position[i * w->ref_count + find_ref(w, &t->id[k])]);
         }
     }
-    dr_str_add(&q->text, ")))");
+    dr_str_add(&x->text, ")))");
 }
 
 static enum dr_code read_listed(void *arg, const struct dr_value *position, uint32_t count,
@@ -606,24 +542,22 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
 {
     struct scan *c = arg;
     const struct sqlite_open_table *t = c->walk.table;
-    struct sqlite_query q;
-    sqlite_query_init(&q);
-    add_columns(c, &q);
+    struct dr_sql_script *x = &c->sql;
+    add_columns(c, x);
     if (t->id_count == 1) {
-        dr_str_addf(&q.text, " FROM %s NOT INDEXED WHERE %s IN ", t->quoted, t->id[0].sql);
-        add_keys(&q, &c->walk, position, count);
+        dr_str_addf(&x->text, " FROM %s NOT INDEXED WHERE %s IN ", t->quoted, t->id[0].sql);
+        add_keys(x, &c->walk, position, count);
     } else { /* IN would search by the first column only */
-        dr_str_add(&q.text, " FROM ");
-        add_keys(&q, &c->walk, position, count);
-        dr_str_addf(&q.text, " CROSS JOIN %s NOT INDEXED WHERE 1", t->quoted);
+        dr_str_add(&x->text, " FROM ");
+        add_keys(x, &c->walk, position, count);
+        dr_str_addf(&x->text, " CROSS JOIN %s NOT INDEXED WHERE 1", t->quoted);
         for (uint32_t k = 0; k < t->id_count; k++) {
-            dr_str_addf(&q.text, " AND %s = drover_key_%u", t->id[k].sql, k);
+            dr_str_addf(&x->text, " AND %s = drover_key_%u", t->id[k].sql, k);
         }
     }
-    enum dr_code rc = read_rows(c, &q, false, err);
+    DR_TRY(read_rows(c, false, err));
     *is_full_out = c->is_full;
-    sqlite_query_fini(&q);
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *from,
@@ -648,20 +582,15 @@ static enum dr_code save_cursor(const struct scan *c, const struct dr_cursor *fr
 
 static enum dr_code scan_segments(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && !c->is_full && i < sqlite_span_segments(&c->span); i++) {
-        struct sqlite_query q;
+    for (uint32_t i = 0; !c->is_full && i < sqlite_span_segments(&c->span); i++) {
         bool is_first = true;
-        sqlite_query_init(&q);
-        add_columns(c, &q);
-        add_from(&q, &c->walk);
-        if (sqlite_add_segment(&q, &c->walk, &c->span, i, &is_first)) {
-            rc = read_rows(c, &q, is_first, err);
+        add_columns(c, &c->sql);
+        if (add_segment(&c->sql, &c->walk, &c->span, i, &is_first)) {
+            DR_TRY(read_rows(c, is_first, err));
         }
-        sqlite_query_fini(&q);
     }
     c->batch->is_end = !c->is_full;
-    return rc == DR_OK ? save_cursor(c, from, err) : rc;
+    return save_cursor(c, from, err);
 }
 
 static enum dr_code describe_batch(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
@@ -680,12 +609,12 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
     const struct sqlite_open_table *t = NULL;
     DR_TRY(sqlite_table_usable(c->node, name, &t, err));
     DR_TRY(sqlite_node_mark(c->node, t->name, &c->batch->read_mark, err));
-    DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->arena, &c->walk, err));
+    DR_TRY(sqlite_walk_plan(s, c->node, t, c->range, c->sql.arena, &c->walk, err));
     if (c->range->mask == NULL) {
-        sqlite_plan_references(&c->walk, c->range->filter != NULL, c->arena);
+        sqlite_plan_references(&c->walk, c->range->filter != NULL, c->sql.arena);
     }
     c->batch->is_layered = c->walk.references.is_tree;
-    struct dr_value *at = dr_arena_alloc(c->arena, c->walk.ref_count * sizeof *at);
+    struct dr_value *at = dr_arena_alloc(c->sql.arena, c->walk.ref_count * sizeof *at);
     DR_TRY(make_span(&c->walk, c->range, from, at, &c->span, err));
     prepare_scan(c);
     if (c->walk.hashed_column >= 0 && (from == NULL || from->len == 0)) {
@@ -702,26 +631,16 @@ static enum dr_code run_scan(struct sqlite_store *s, struct scan *c, const char 
 enum dr_code sqlite_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err)
 {
-    struct sqlite_store *s = impl;
     const char *name = NULL;
     struct scan c = {.range = r, .budget = budget, .batch = batch, .started = dr_mono_now()};
-    dr_str_init(&c.key_text);
-    dr_str_init(&c.at_text);
-    dr_str_init(&c.row_text);
-    c.arena = dr_arena_create(SCAN_BLOCK_BYTES);
+    DR_TRY(sqlite_node_find(impl, r->node, &c.node, err));
+    DR_TRY(sqlite_table_name(impl, r->collection, &name, err));
+    DR_TRY(sqlite_begin_read(c.node, err));
+    c.sql = dr_sql_script(c.node->db, NULL, err);
     c.row_arena = dr_arena_create(SCAN_BLOCK_BYTES);
-    enum dr_code rc = sqlite_node_find(s, r->node, &c.node, err);
-    if (rc == DR_OK) {
-        rc = sqlite_table_name(s, r->collection, &name, err);
-    }
-    if (rc == DR_OK) {
-        rc = sqlite_begin_read(c.node, err);
-        if (rc == DR_OK) {
-            rc = run_scan(s, &c, name, from, err);
-            sqlite_end_read(c.node);
-        }
-    }
-    dr_arena_destroy(c.arena);
+    const enum dr_code rc = run_scan(impl, &c, name, from, err);
+    sqlite_end_read(c.node);
+    dr_sql_script_fini(&c.sql);
     dr_arena_destroy(c.row_arena);
     dr_str_fini(&c.key_text);
     dr_str_fini(&c.at_text);
