@@ -3,8 +3,6 @@
  * restores them from those bytes, in a transaction that gives way to others and is rolled back. */
 #include "adapters/sql_server/sql_private.h"
 
-enum { SCAN_MS_MAX = 5000 };
-
 struct rehearsal {
     struct sql_store *store;
     struct dr_range range;
@@ -13,43 +11,20 @@ struct rehearsal {
     bool is_deleted;
 };
 
-static enum dr_code read_some(struct rehearsal *r, struct dr_err *err)
-{
-    const struct dr_budget budget = {.items_max = DR_REHEARSED_ROWS,
-                                     .bytes_max = DR_REHEARSED_BYTES,
-                                     .ms_max = SCAN_MS_MAX,
-                                     .with_values = true,
-                                     .is_check = true};
-    enum dr_code rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
-    if (rc == DR_NOT_FOUND && r->range.access == DR_BY_INDEX) { /* the plan has yet to create it */
-        dr_err_clear(err);
-        r->range.access = DR_BY_SCAN;
-        rc = sql_store_scan(r->store, &r->range, &budget, NULL, r->batch, err);
-    }
-    return rc;
-}
-
-static enum dr_code restore_and_compare(struct rehearsal *r, struct dr_err *err)
-{
-    struct dr_sql_batch b;
-    enum dr_code rc = sql_store_batch_init(&b, r->store, &r->range, r->batch, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_rehearse(&b, r->check, err);
-    }
-    sql_store_batch_fini(&b);
-    return rc == DR_OK ? dr_sql_undo_check_deferred(r->store->db, err) : rc;
-}
-
 static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
 {
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
     DR_TRY(dr_sql_undo_check_begin(r->store->db, err));
-    DR_TRY(read_some(r, err));
+    DR_TRY(dr_sql_batch_read_first(sql_store_scan, r->store, &r->range, r->batch, err));
     if (r->batch->count == 0) {
         return DR_OK;
     }
     enum dr_code rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
-    return rc == DR_OK ? restore_and_compare(r, err) : rc;
+    DR_TRY(rc);
+    DR_TRY(sql_store_batch_init(&b, r->store, &r->range, r->batch, err));
+    DR_TRY(dr_sql_batch_rehearse(&b, r->check, err));
+    return dr_sql_undo_check_deferred(r->store->db, err);
 }
 
 /* What keeps rows from being deleted is for the run to wait for or to report. */

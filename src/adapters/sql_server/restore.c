@@ -7,7 +7,7 @@
 #include "base/fault.h"
 #include "sql/rows/mask.h"
 
-enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX, BLOCK_BYTES = 64 * 1024 };
+enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX };
 
 /* ---- format 1 ---- */
 
@@ -28,18 +28,13 @@ static uint32_t count_columns(const struct dr_value *v, uint32_t count)
     return is_good ? columns : 0;
 }
 
-static enum dr_code take_names(struct dr_sql_batch *b, const struct dr_value *name, uint32_t count,
-                               struct dr_err *err)
+static void take_names(struct dr_sql_batch *b, const struct dr_value *name, uint32_t count)
 {
     b->shape.column = dr_arena_alloc(b->arena, count * sizeof *b->shape.column);
     for (uint32_t k = 0; k < count; k++) {
         b->shape.column[k] = (struct dr_sql_column){.name = dr_sql_text(b->arena, &name[k])};
-        if (b->shape.column[k].name == NULL) {
-            return dr_fail_nomem(err);
-        }
     }
     b->shape.column_count = count;
-    return DR_OK;
 }
 
 static bool has_names(const struct dr_sql_shape *shape, const struct dr_value *name, uint32_t count)
@@ -53,18 +48,17 @@ static bool has_names(const struct dr_sql_shape *shape, const struct dr_value *n
 }
 
 /* One statement read the rows of a frame, so they all have the same names. */
-static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
+static void decode_format_1(struct dr_sql_batch *b)
 {
     struct dr_value *v = dr_arena_alloc(b->arena, VALUES_MAX * sizeof *v);
-    enum dr_code rc = DR_OK;
-    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+    for (uint64_t i = 0; i < b->batch->count; i++) {
         const struct dr_item *item = &b->batch->item[i];
         uint32_t count = 0;
         bool is_read =
             dr_values_decode(item->value, item->value_len, v, VALUES_MAX, &count, NULL) == DR_OK;
         uint32_t columns = is_read ? count_columns(v, count) : 0;
         if (columns > 0 && b->shape.column_count == 0) {
-            rc = take_names(b, v + 1, columns, err);
+            take_names(b, v + 1, columns);
         }
         if (columns == 0 || !has_names(&b->shape, v + 1, columns)) {
             dr_sql_batch_reject(b, i, DR_REJECT_DAMAGED, "its archived bytes are not a row");
@@ -73,7 +67,6 @@ static enum dr_code decode_format_1(struct dr_sql_batch *b, struct dr_err *err)
         b->row[i].twins = count % 2 == 0 ? v[count - 1].i : 0;
         b->row[i].value = dr_arena_memdup(b->arena, v + 1 + columns, columns * sizeof *v);
     }
-    return rc;
 }
 
 /* ---- both formats ---- */
@@ -85,31 +78,39 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     const char *schema = NULL;
     const char *table = NULL;
     s->loader = s->loader != NULL ? s->loader : dr_sql_loader_create(s->db);
-    *b = (struct dr_sql_batch){
-        .loader = s->loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
+    *b = dr_sql_batch(s->loader, range, batch);
     DR_TRY(sql_store_find_node(range->node, err));
     DR_TRY(sql_store_split_name(range->collection, b->arena, &schema, &table, err));
     DR_TRY(dr_sql_batch_decode(b, schema, table, err));
-    return batch->schema == NULL ? decode_format_1(b, err) : DR_OK;
+    if (batch->schema == NULL) {
+        decode_format_1(b);
+    }
+    return DR_OK;
 }
 
-void sql_store_batch_fini(struct dr_sql_batch *b)
+static enum dr_code commit(void *db, struct dr_err *err)
 {
-    dr_sql_batch_fini(b);
-    dr_arena_destroy(b->arena);
-}
-
-static enum dr_code write_rows(struct sql_store *s, struct dr_sql_batch *b, struct dr_tally *tally,
-                               struct dr_err *err)
-{
-    DR_TRY(dr_fault_pass("store.sql.restore.begun", err));
-    DR_TRY(dr_sql_batch_restore(b, tally, err));
-    DR_TRY(dr_fault_pass("store.sql.restore.inserted", err));
-    DR_TRY(dr_sqldb_commit(s->db, err));
+    DR_TRY(dr_sqldb_commit(db, err));
     if (dr_fault_pass("store.sql.restore.committed", err) != DR_OK) {
         return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
     }
     return DR_OK;
+}
+
+/* The caller rolls back what is left. */
+static enum dr_code restore_rows(struct sql_store *s, const struct dr_range *range,
+                                 const struct dr_batch *batch, struct dr_tally *tally,
+                                 struct dr_err *err)
+{
+    static const struct dr_sql_restorer restorer = {"store.sql.restore.begun",
+                                                    "store.sql.restore.inserted", commit};
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
+    if (dr_sql_batch_mode(&b) != DR_RESTORE_COMPARE) {
+        DR_TRY(dr_sqldb_begin(s->db, err));
+        DR_TRY(range->mask == NULL ? sql_store_reject_lost_objects(s, &b, err) : DR_OK);
+    }
+    return dr_sql_batch_restore(&b, &restorer, s->db, tally, err);
 }
 
 enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
@@ -117,36 +118,17 @@ enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
                                struct dr_err *err)
 {
     struct sql_store *s = impl;
-    struct dr_sql_batch b;
-    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
-    const enum dr_restore_mode mode = dr_sql_batch_mode(&b);
-    if (rc == DR_OK && mode != DR_RESTORE_COMPARE) {
-        rc = dr_sqldb_begin(s->db, err);
-    }
-    if (rc == DR_OK && mode != DR_RESTORE_COMPARE && range->mask == NULL) {
-        rc = sql_store_reject_lost_objects(s, &b, err);
-    }
-    if (rc == DR_OK) {
-        rc = mode == DR_RESTORE_WRITE ? write_rows(s, &b, tally, err)
-                                      : dr_sql_batch_restore(&b, tally, err);
-    }
+    *tally = (struct dr_tally){0};
+    const enum dr_code rc = restore_rows(s, range, batch, tally, err);
     dr_sqldb_rollback(s->db);
-    if (rc != DR_OK) {
-        *tally = (struct dr_tally){0};
-    }
-    sql_store_batch_fini(&b);
     return rc;
 }
 
 static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct dr_err *err)
 {
-    struct dr_sql_batch b;
-    enum dr_code rc = sql_store_batch_init(&b, c->store, c->range, c->batch, err);
-    if (rc == DR_OK) {
-        rc = dr_sql_mask_apply(&b, is_locked, err);
-    }
-    sql_store_batch_fini(&b);
-    return rc;
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_TRY(sql_store_batch_init(&b, c->store, c->range, c->batch, err));
+    return dr_sql_mask_apply(&b, is_locked, err);
 }
 
 enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
@@ -174,15 +156,10 @@ enum dr_code sql_store_probe_rows(struct sql_store *s, const struct dr_range *ra
                                   const struct dr_batch *batch, struct dr_tally *tally,
                                   struct dr_err *err)
 {
-    struct dr_sql_batch b;
-    enum dr_code rc = sql_store_batch_init(&b, s, range, batch, err);
-    if (rc == DR_OK) {
-        rc = dr_sqldb_begin(s->db, err);
-    }
-    if (rc == DR_OK) {
-        rc = dr_sql_batch_probe(&b, s->db, tally, err);
-    }
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
+    DR_TRY(dr_sqldb_begin(s->db, err));
+    const enum dr_code rc = dr_sql_batch_probe(&b, s->db, tally, err);
     dr_sqldb_rollback(s->db);
-    sql_store_batch_fini(&b);
     return rc;
 }

@@ -384,11 +384,10 @@ enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *er
 enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err);
 
 /* ---- restore.c, objects.c ---- */
-/* Decodes the batch for the loader. Call sql_store_batch_fini also after a failure. */
+/* Decodes the batch for the loader. Release `b` also after a failure. */
 enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
                                   const struct dr_range *range, const struct dr_batch *batch,
                                   struct dr_err *err);
-void sql_store_batch_fini(struct dr_sql_batch *b);
 enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
                                const struct dr_batch *batch, struct dr_tally *tally,
                                struct dr_err *err);

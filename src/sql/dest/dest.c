@@ -288,7 +288,6 @@ static enum dr_code end_change(const struct dr_dest *d, struct change *c, enum d
         rc = commit_change(d, c, written, committed, err);
     }
     dr_sql_batch_fini(&c->rows);
-    dr_arena_destroy(c->rows.arena);
     return finish(d, rc, err);
 }
 

@@ -4,8 +4,12 @@
 
 #include <string.h>
 
+#include "base/fault.h"
 #include "sql/rows/mask.h"
 #include "sql/walk/undo_check.h"
+
+enum { BLOCK_BYTES = 64 * 1024 };
+enum { REHEARSED_ROWS = 5, REHEARSED_BYTES = 1024 * 1024, REHEARSAL_SCAN_MS = 5000 };
 
 /* ---- writing ---- */
 
@@ -35,10 +39,17 @@ enum dr_code dr_sql_batch_note_twins(struct dr_batch *batch, uint64_t i, int64_t
 
 /* ---- decoding ---- */
 
+struct dr_sql_batch dr_sql_batch(struct dr_sql_loader *loader, const struct dr_range *range,
+                                 const struct dr_batch *batch)
+{
+    return (struct dr_sql_batch){
+        .loader = loader, .range = range, .batch = batch, .arena = dr_arena_create(BLOCK_BYTES)};
+}
+
 void dr_sql_batch_fini(struct dr_sql_batch *b)
 {
     json_decref(b->schema);
-    b->schema = NULL;
+    dr_arena_destroy(b->arena);
 }
 
 void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_cause cause,
@@ -122,13 +133,13 @@ static enum dr_code run_loader(struct dr_sql_batch *b, struct dr_sql_load load, 
         return dr_sql_look(b->loader, &load, err);
     }
     /* The table may refer to itself. */
-    load.earlier =
+    DR_AUTO(json)
+    json_t *earlier =
         json_pack("{s:O*}", "itself", json_array_get(json_object_get(b->schema, "tables"), 0));
+    load.earlier = earlier;
     load.had_triggers = b->range->partition == NULL;
     load.skips_counterparts = !load.had_triggers;
-    const enum dr_code rc = dr_sql_load(b->loader, &load, err);
-    json_decref(load.earlier);
-    return rc;
+    return dr_sql_load(b->loader, &load, err);
 }
 
 /* A dry run has not really written the frames before this one. They hold parents of these rows if
@@ -137,16 +148,15 @@ static enum dr_code expect_parents(struct dr_sql_batch *b, bool *out, struct dr_
 {
     struct dr_sql_place place = {0};
     *out = b->range->filter == NULL && b->range->spec == NULL;
-    enum dr_code rc =
-        *out || b->shape.column_count == 0
-            ? DR_OK
-            : dr_sql_loader_place(b->loader, &b->shape, b->range->restore, b->arena, &place, err);
+    if (!*out && b->shape.column_count > 0) {
+        DR_TRY(dr_sql_loader_place(b->loader, &b->shape, b->range->restore, b->arena, &place, err));
+    }
     for (uint32_t i = 0; place.table != NULL && i < place.table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *key = &place.table->foreign_key[i];
         *out = *out || (strcmp(key->parent_schema, place.table->schema) == 0 &&
                         strcmp(key->parent_table, place.table->name) == 0);
     }
-    return rc;
+    return DR_OK;
 }
 
 /* For a row that cannot be decoded: the values of the item's key, whose names are unknown. */
@@ -178,29 +188,39 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
     return b->batch->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;
 }
 
-enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,
-                                  struct dr_err *err)
+static enum dr_code load_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
 {
     const enum dr_restore_mode mode = dr_sql_batch_mode(b);
     struct dr_sql_load load = {.restore = b->range->restore};
-    enum dr_code rc =
-        mode == DR_RESTORE_DRY_RUN ? expect_parents(b, &load.expects_parents, err) : DR_OK;
-    if (rc == DR_OK) {
-        rc = run_loader(b, load, false, err);
-    }
-    *tally_out = (struct dr_tally){0};
-    for (uint64_t i = 0; rc == DR_OK && mode != DR_RESTORE_COMPARE && i < b->batch->count; i++) {
+    DR_TRY(mode == DR_RESTORE_DRY_RUN ? expect_parents(b, &load.expects_parents, err) : DR_OK);
+    DR_TRY(run_loader(b, load, false, err));
+    for (uint64_t i = 0; mode != DR_RESTORE_COMPARE && i < b->batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
-        tally_out->restored += row->outcome == DR_ROW_RESTORED;
-        tally_out->same += row->outcome == DR_ROW_SAME;
+        tally->restored += row->outcome == DR_ROW_RESTORED;
+        tally->same += row->outcome == DR_ROW_SAME;
         if (row->outcome == DR_ROW_REJECTED) {
             bool is_conflict = dr_reject_fate(row->reject.cause) == DR_FATE_CONFLICT;
-            tally_out->conflicts += is_conflict;
-            tally_out->misfits += !is_conflict;
+            tally->conflicts += is_conflict;
+            tally->misfits += !is_conflict;
             DR_TRY(pass_reject(b, i, err));
         }
     }
-    return rc;
+    return DR_OK;
+}
+
+enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, const struct dr_sql_restorer *restorer,
+                                  void *arg, struct dr_tally *tally_out, struct dr_err *err)
+{
+    const bool is_written = dr_sql_batch_mode(b) == DR_RESTORE_WRITE;
+    struct dr_tally tally = {0};
+    DR_TRY(is_written ? dr_fault_pass(restorer->begun, err) : DR_OK);
+    DR_TRY(load_rows(b, &tally, err));
+    if (is_written) {
+        DR_TRY(dr_fault_pass(restorer->inserted, err));
+        DR_TRY(restorer->commit(arg, err));
+    }
+    *tally_out = tally;
+    return DR_OK;
 }
 
 /* SQLite gives the highest ids out again, in order, after their rows were deleted. */
@@ -255,10 +275,9 @@ enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql
     for (size_t i = 0; i < part->row_count; i++) {
         count += part->row[i].outcome == DR_ROW_SAME && part->row[i].copies == 0;
     }
-    const enum dr_code rc =
-        is_atomic || count == 0 ? DR_OK : ask_atomic(db, shape, a, &is_atomic, err);
+    DR_TRY(is_atomic || count == 0 ? DR_OK : ask_atomic(db, shape, a, &is_atomic, err));
     tally->witnesses += is_atomic ? count : 0;
-    return rc;
+    return DR_OK;
 }
 
 /* A row that cannot be looked for counts as absent, so that a rollback does not leave it out. */
@@ -266,9 +285,9 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
                                 struct dr_tally *tally_out, struct dr_err *err)
 {
     const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
-    enum dr_code rc = run_loader(b, load, true, err);
     *tally_out = (struct dr_tally){0};
-    for (uint64_t i = 0; rc == DR_OK && i < b->batch->count; i++) {
+    DR_TRY(run_loader(b, load, true, err));
+    for (uint64_t i = 0; i < b->batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
         bool is_same = row->outcome == DR_ROW_SAME;
         bool is_rejected = row->outcome == DR_ROW_REJECTED;
@@ -283,9 +302,27 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
         tally_out->absent += !is_same && !is_changed;
     }
     const struct dr_sql_part part = {&b->shape, b->row, b->batch->count};
-    return rc == DR_OK && tally_out->absent > 0
-               ? dr_sql_batch_add_witnesses(db, &part, b->arena, tally_out, err)
-               : rc;
+    return tally_out->absent > 0 ? dr_sql_batch_add_witnesses(db, &part, b->arena, tally_out, err)
+                                 : DR_OK;
+}
+
+/* ---- rehearsing ---- */
+
+enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl, struct dr_range *range,
+                                     struct dr_batch *batch, struct dr_err *err)
+{
+    const struct dr_budget budget = {.items_max = REHEARSED_ROWS,
+                                     .bytes_max = REHEARSED_BYTES,
+                                     .ms_max = REHEARSAL_SCAN_MS,
+                                     .with_values = true,
+                                     .is_check = true};
+    const enum dr_code rc = scan(impl, range, &budget, NULL, batch, err);
+    if (rc != DR_NOT_FOUND || range->access != DR_BY_INDEX) {
+        return rc;
+    }
+    dr_err_clear(err); /* the plan has yet to create the index */
+    range->access = DR_BY_SCAN;
+    return scan(impl, range, &budget, NULL, batch, err);
 }
 
 enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char *reason,
@@ -311,7 +348,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
         b->row[i].outcome = batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
         b->row[i].twins = DR_TWINS_ABSENT;
     }
-    enum dr_code rc = run_loader(b, (struct dr_sql_load){0}, false, err);
+    DR_TRY(run_loader(b, (struct dr_sql_load){0}, false, err));
     for (uint64_t i = 0; i < batch->count; i++) {
         struct dr_sql_row *row = &b->row[i];
         const bool is_back =
@@ -320,10 +357,8 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
         row->outcome = is_back ? DR_ROW_PENDING : row->outcome;
         row->twins = 0;
     }
-    if (rc == DR_OK) {
-        rc = run_loader(b, (struct dr_sql_load){0}, true, err);
-    }
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    DR_TRY(run_loader(b, (struct dr_sql_load){0}, true, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
         if (row->outcome != DR_ROW_SAME) {
             return dr_sql_batch_judge_misfit(
@@ -333,6 +368,6 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
         }
         equal += !batch->item[i].has_stayed;
     }
-    check->rehearsed = rc == DR_OK ? equal : 0;
-    return rc;
+    check->rehearsed = equal;
+    return DR_OK;
 }

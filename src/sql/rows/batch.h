@@ -8,12 +8,11 @@
 #include "sql/rows/rows.h"
 #include "store/store.h"
 
-enum { DR_REHEARSED_ROWS = 5, DR_REHEARSED_BYTES = 1024 * 1024 };
 /* Without a key the loader reads the whole table several times, while the rehearsal holds locks. */
 enum { DR_REHEARSED_KEYLESS_ROWS_MAX = 10000 };
 #define DR_OBSTACLE_KEYLESS "the table is large and has no key"
 
-/* The caller sets the first four fields, and then decodes. */
+/* Set the first four fields, and then decode. */
 struct dr_sql_batch {
     struct dr_sql_loader *loader;
     const struct dr_range *range;
@@ -24,20 +23,37 @@ struct dr_sql_batch {
     json_t *schema;
 };
 
+/* With an arena of its own. */
+struct dr_sql_batch dr_sql_batch(struct dr_sql_loader *loader, const struct dr_range *range,
+                                 const struct dr_batch *batch);
+void dr_sql_batch_fini(struct dr_sql_batch *b); /* destroys the arena too; accepts a zeroed one */
+
+static inline void dr_auto_sql_batch(struct dr_sql_batch *b)
+{
+    dr_sql_batch_fini(b);
+}
+
 /* Fills shape and rows. For format 1, where the batch has no schema, it leaves the rows PENDING and
  * without values, for the caller to decode. DR_INPUT if an item has no value. */
 DR_MUST enum dr_code dr_sql_batch_decode(struct dr_sql_batch *b, const char *schema,
                                          const char *table, struct dr_err *err);
-void dr_sql_batch_fini(struct dr_sql_batch *b);
 /* Rejects row i before the load. `reason` must outlive the batch. */
 void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_cause cause,
                          const char *reason);
 
 enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b);
-/* As dr_store_restore, inside the caller's transaction, which the caller commits only in
- * DR_RESTORE_WRITE. DR_RESTORE_COMPARE needs none. */
-DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, struct dr_tally *tally_out,
-                                          struct dr_err *err);
+
+/* How a store ends a restore. */
+struct dr_sql_restorer {
+    const char *begun, *inserted; /* fault points */
+    enum dr_code (*commit)(void *arg, struct dr_err *err);
+};
+/* As dr_store_restore, inside the caller's transaction, which it commits in DR_RESTORE_WRITE. The
+ * caller rolls back what is left. DR_RESTORE_COMPARE needs no transaction. Sets *tally_out only on
+ * success. */
+DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b,
+                                          const struct dr_sql_restorer *restorer, void *arg,
+                                          struct dr_tally *tally_out, struct dr_err *err);
 /* As dr_store_probe, inside the caller's transaction. */
 DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
                                         struct dr_tally *tally_out, struct dr_err *err);
@@ -46,6 +62,14 @@ DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb 
 DR_MUST enum dr_code dr_sql_batch_add_witnesses(struct dr_sqldb *db, const struct dr_sql_part *part,
                                                 struct dr_arena *a, struct dr_tally *tally,
                                                 struct dr_err *err);
+typedef enum dr_code (*dr_sql_scan_fn)(void *impl, const struct dr_range *range,
+                                       const struct dr_budget *budget, const struct dr_cursor *from,
+                                       struct dr_batch *batch, struct dr_err *err);
+/* Reads the first rows of the range for a rehearsal, with a store's `scan`. Changes the access of
+ * the range if its index does not exist yet. */
+DR_MUST enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl,
+                                             struct dr_range *range, struct dr_batch *batch,
+                                             struct dr_err *err);
 /* In a transaction that has deleted the items without has_stayed: restores them, reads them again
  * and sets check->rehearsed. DR_REFUSED if one does not come back equal. The caller rolls back. */
 DR_MUST enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check *check,

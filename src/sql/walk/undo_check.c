@@ -3,9 +3,10 @@
 #include "sql/walk/undo_check.h"
 
 #include <inttypes.h>
-#include <string.h>
 #include <text/sql/walk/undo_check_constraints.sql.h>
 
+#include "base/words.h"
+#include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
@@ -23,164 +24,106 @@ static bool is_postgres(const struct dr_sqldb *db)
     return dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES;
 }
 
-static struct dr_value text_value(const char *text)
-{
-    return (struct dr_value){.type = DR_V_TEXT, .data = text, .len = strlen(text)};
-}
-
-static const char *text_of(struct dr_arena *a, const struct dr_value *v)
-{
-    return dr_arena_printf(a, "%.*s", (int)v->len, v->len == 0 ? "" : (const char *)v->data);
-}
-
-/* Releases `text`. */
-static const char *keep_text(struct dr_arena *a, struct dr_str *text)
-{
-    const char *copy = dr_arena_strdup(a, dr_str_text(text));
-    dr_str_fini(text);
-    return copy;
-}
-
-static const char *quote(struct dr_arena *a, const char *schema, const char *name)
-{
-    struct dr_str text = {0};
-    if (schema != NULL) {
-        dr_sql_quote_name(&text, schema);
-        dr_str_addc(&text, '.');
-    }
-    dr_sql_quote_name(&text, name);
-    return keep_text(a, &text);
-}
-
 /* ---- conditions ---- */
 
-struct terms {
-    const struct dr_sql_undo_check_table *table;
-    const char *quoted;
-    struct dr_str sql;
-    struct dr_str names;
-    int64_t packet_bytes;
-};
-
-static void begin_terms(struct terms *terms, const struct dr_sql_undo_check_table *t,
-                        struct dr_sql_condition *out)
+/* A script whose next statement asks the catalog about the table. */
+static struct dr_sql_script ask_about(const struct dr_sql_undo_check_table *t, struct dr_err *err)
 {
-    *out = (struct dr_sql_condition){0};
-    *terms = (struct terms){.table = t, .quoted = quote(t->arena, t->schema, t->table)};
+    struct dr_sql_script x = dr_sql_script(t->db, t->arena, err);
+    x.is_remembered = true;
+    dr_sql_bind_text(&x, t->schema);
+    dr_sql_bind_text(&x, t->table);
+    return x;
 }
 
-/* Releases the terms. */
-static enum dr_code end_terms(struct terms *terms, enum dr_code rc, const char *reason,
-                              struct dr_sql_condition *out, struct dr_err *err)
+static void require_constraints(struct dr_sql_script *x, const char *alias,
+                                struct dr_sql_condition *out)
 {
-    bool has_failed = false;
-    if (rc == DR_OK && terms->sql.len > 0) {
-        out->sql = dr_arena_printf(terms->table->arena, "(%s)", dr_str_text(&terms->sql));
-        out->reason = reason;
-        has_failed = has_failed || reason == NULL;
+    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str names = {0};
+    dr_sql_bind_text(x, dr_or_empty(alias));
+    const struct dr_sql_rows rows = dr_sql_query(x, "%s", undo_check_constraints_sql);
+    for (size_t i = 0; i < rows.count; i++) {
+        dr_str_addf(&names, "%s%s", i == 0 ? "" : ", ", dr_sql_cell(&rows, i, 0));
+        dr_str_add(&sql, i == 0 ? "" : " AND ");
+        dr_sql_add_where(&sql, dr_sql_cell(&rows, i, 1));
     }
-    dr_str_fini(&terms->sql);
-    dr_str_fini(&terms->names);
-    return rc == DR_OK && has_failed ? dr_fail_nomem(err) : rc;
+    if (rows.count > 0) {
+        out->sql = dr_sql_format(x, "(%s)", sql.data);
+        out->reason =
+            dr_sql_format(x, "the server would not take them back under constraint %s", names.data);
+    }
+    out->remedy = "correct the rows or drop the constraint";
 }
 
-static enum dr_code take_constraint(void *arg, const struct dr_value *v, uint32_t count,
-                                    struct dr_err *err)
+static void limit_lengths(struct dr_sql_script *x, struct dr_sql_condition *out)
 {
-    struct terms *terms = arg;
-    const char *condition = text_of(terms->table->arena, &v[1]);
-    dr_str_add(&terms->names, terms->names.len > 0 ? ", " : "");
-    dr_str_addn(&terms->names, v[0].data, v[0].len);
-    dr_str_add(&terms->sql, terms->sql.len > 0 ? " AND " : "");
-    dr_sql_add_where(&terms->sql, condition);
-    return DR_OK;
-}
-
-static enum dr_code take_large_column(void *arg, const struct dr_value *v, uint32_t count,
-                                      struct dr_err *err)
-{
-    struct terms *terms = arg;
-    const char *name = text_of(terms->table->arena, &v[0]);
-    terms->packet_bytes = v[1].i;
-    dr_str_add(&terms->sql, terms->sql.len > 0 ? " AND IFNULL(LENGTH(" : "IFNULL(LENGTH(");
-    dr_sql_quote_name(&terms->sql, name);
-    dr_str_addf(&terms->sql, "), 0) <= %" PRId64, terms->packet_bytes - PACKET_RESERVE_BYTES);
-    return DR_OK;
+    DR_AUTO(str) struct dr_str sql = {0};
+    const struct dr_sql_rows rows = dr_sql_query(
+        x, "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), TABLE_NAME FROM "
+           "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?) "
+           "AND COALESCE(GENERATION_EXPRESSION, '') = '' AND (DATA_TYPE REGEXP "
+           "'json|geom|polygon|linestring|multipoint' OR CHARACTER_OCTET_LENGTH + 1024 > "
+           "@@global.max_allowed_packet) ORDER BY ORDINAL_POSITION");
+    for (size_t i = 0; i < rows.count; i++) {
+        dr_str_addf(&sql, "%sIFNULL(LENGTH(%s), 0) <= %" PRId64, i == 0 ? "" : " AND ",
+                    dr_sql_name(x, dr_sql_cell(&rows, i, 0)),
+                    rows.at[i][1].number - PACKET_RESERVE_BYTES);
+    }
+    if (rows.count > 0) {
+        out->sql = dr_sql_format(x, "(%s)", sql.data);
+        out->reason =
+            dr_sql_format(x, "they are too large to be put back with max_allowed_packet = %" PRId64,
+                          rows.at[0][1].number);
+    }
+    out->remedy = "raise it";
 }
 
 enum dr_code dr_sql_undo_check_restorable(const struct dr_sql_undo_check_table *t,
                                           struct dr_sql_condition *out, struct dr_err *err)
 {
-    struct terms terms;
-    const char *reason = NULL;
-    begin_terms(&terms, t, out);
-    enum dr_code rc = DR_OK;
-    if (is_postgres(t->db)) {
-        const struct dr_value param[] = {text_value(t->schema), text_value(t->table),
-                                         text_value(t->alias != NULL ? t->alias : "")};
-        rc = dr_sqldb_catalog_query(t->db, undo_check_constraints_sql, param, 3, take_constraint,
-                                    &terms, err);
-        reason =
-            dr_arena_printf(t->arena, "the server would not take them back under constraint %s",
-                            dr_str_text(&terms.names));
-        out->remedy = "correct the rows or drop the constraint";
+    DR_AUTO(script) struct dr_sql_script x = ask_about(t, err);
+    *out = (struct dr_sql_condition){0};
+    if (x.is_pg) {
+        require_constraints(&x, t->alias, out);
     } else {
-        const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
-        rc = dr_sqldb_catalog_query(
-            t->db,
-            "SELECT COLUMN_NAME, CAST(@@global.max_allowed_packet AS SIGNED), TABLE_NAME FROM "
-            "information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME IN (/* each */ ?) "
-            "AND "
-            "COALESCE(GENERATION_EXPRESSION, '') = '' AND (DATA_TYPE REGEXP "
-            "'json|geom|polygon|linestring|multipoint' OR CHARACTER_OCTET_LENGTH + 1024 > "
-            "@@global.max_allowed_packet) ORDER BY ORDINAL_POSITION",
-            param, 2, take_large_column, &terms, err);
-        reason = dr_arena_printf(t->arena,
-                                 "they are too large to be put back with max_allowed_packet = "
-                                 "%" PRId64,
-                                 terms.packet_bytes);
-        out->remedy = "raise it";
+        limit_lengths(&x, out);
     }
-    return end_terms(&terms, rc, reason, out, err);
-}
-
-static enum dr_code take_object_column(void *arg, const struct dr_value *v, uint32_t count,
-                                       struct dr_err *err)
-{
-    struct terms *terms = arg;
-    dr_str_addf(&terms->names, "%s%.*s", terms->names.len > 0 ? ", " : "", (int)v[0].len,
-                (const char *)v[0].data);
-    dr_str_addf(&terms->sql,
-                "%sEXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata drover_object WHERE "
-                "drover_object.oid = %s.%.*s)",
-                terms->sql.len > 0 ? " OR " : "",
-                terms->table->alias != NULL ? terms->table->alias : terms->quoted, (int)v[0].len,
-                (const char *)v[0].data);
-    return DR_OK;
+    return x.rc;
 }
 
 enum dr_code dr_sql_undo_check_large_objects(const struct dr_sql_undo_check_table *t,
                                              struct dr_sql_condition *out, struct dr_err *err)
 {
-    struct terms terms;
-    begin_terms(&terms, t, out);
-    enum dr_code rc = DR_OK;
-    if (is_postgres(t->db)) {
-        const struct dr_value param[] = {text_value(t->schema), text_value(t->table)};
-        rc = dr_sqldb_catalog_query(
-            t->db,
-            "SELECT quote_ident(a.attname) FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type "
-            "y ON y.oid = a.atttypid WHERE a.attrelid = to_regclass(format('%I.%I', ?::text, "
-            "?::text)) AND a.attnum > 0 AND NOT a.attisdropped AND 'oid'::regtype IN (y.oid, "
-            "y.typbasetype) ORDER BY a.attnum",
-            param, 2, take_object_column, &terms, err);
+    DR_AUTO(script) struct dr_sql_script x = ask_about(t, err);
+    DR_AUTO(str) struct dr_str sql = {0};
+    DR_AUTO(str) struct dr_str names = {0};
+    *out = (struct dr_sql_condition){0};
+    if (!x.is_pg) {
+        return DR_OK;
     }
-    const char *reason = dr_arena_printf(
-        t->arena,
-        "rows of %s.%s point to large objects (%s). A large object is neither deleted nor "
-        "archived; if vacuumlo or lo_unlink removes it, a rollback will be incomplete",
-        t->schema, t->table, dr_str_text(&terms.names));
-    return end_terms(&terms, rc, reason, out, err);
+    const char *table = t->alias != NULL ? t->alias : dr_sql_table_name(&x, t->schema, t->table);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x, "SELECT quote_ident(a.attname) FROM pg_catalog.pg_attribute a JOIN pg_catalog.pg_type "
+            "y ON y.oid = a.atttypid WHERE a.attrelid = to_regclass(format('%%I.%%I', ?::text, "
+            "?::text)) AND a.attnum > 0 AND NOT a.attisdropped AND 'oid'::regtype IN (y.oid, "
+            "y.typbasetype) ORDER BY a.attnum");
+    for (size_t i = 0; i < rows.count; i++) {
+        dr_str_addf(&names, "%s%s", i == 0 ? "" : ", ", dr_sql_cell(&rows, i, 0));
+        dr_str_addf(&sql,
+                    "%sEXISTS (SELECT FROM pg_catalog.pg_largeobject_metadata drover_object WHERE "
+                    "drover_object.oid = %s.%s)",
+                    i == 0 ? "" : " OR ", table, dr_sql_cell(&rows, i, 0));
+    }
+    if (rows.count > 0) {
+        out->sql = dr_sql_format(&x, "(%s)", sql.data);
+        out->reason = dr_sql_format(
+            &x,
+            "rows of %s.%s point to large objects (%s). A large object is neither deleted nor "
+            "archived; if vacuumlo or lo_unlink removes it, a rollback will be incomplete",
+            t->schema, t->table, names.data);
+    }
+    return x.rc;
 }
 
 /* ---- privileges and obstacles ---- */
