@@ -94,8 +94,8 @@ static bool is_same_row(struct change *c, const struct dr_item *item)
     if (c->text.len == item->value_len) {
         return memcmp(c->text.data, item->value, item->value_len) == 0;
     }
-    if (!sqlite_has_hidden_rowid(c->table) ||
-        c->batch->schema == NULL || /* A masked batch has further members. */
+    /* The schema of a masked batch has further members. */
+    if (!sqlite_has_hidden_rowid(c->table) || c->batch->schema == NULL ||
         strncmp(c->batch->schema, c->table->schema_text, strlen(c->table->schema_text) - 1) != 0 ||
         dr_values_decode(item->value, item->value_len, c->row, count + 1, &found, NULL) != DR_OK ||
         found != count + 1) {

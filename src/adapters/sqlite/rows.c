@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Converts values to and from SQLite, and encodes identities and rows. A row is encoded as
- * sql/rows/rows.h says; its identity is the rowid, or the primary key of a table WITHOUT ROWID. */
+/* Converts values to and from SQLite, steps cached statements, and encodes identities and rows. A
+ * row is encoded as sql/rows/rows.h says; its identity is the rowid, or the primary key of a table
+ * WITHOUT ROWID. */
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
