@@ -26,6 +26,15 @@ LC_ALL=C awk '
     /(^|[^_a-zA-Z])(strcpy|strcat|sprintf|vsprintf|strtok|atoi|atol|gets) *\(/ { complain(FNR, "a banned function") }
     /(^|[^_a-zA-Z0-9])(usleep|nanosleep|clock_nanosleep|sleep) *\(/ &&
         FILENAME !~ /\/base\/(backoff|fault)\.c$/ { complain(FNR, "only base/backoff.c sleeps") }
+    /^ *if \(rc == DR_OK\) [{]$/ {
+        indent = substr($0, 1, index($0, "if") - 1)
+        if (previous == indent "}" && chained == indent) complain(FNR, "a chain of rc; use DR_TRY")
+    }
+    match($0, /^ *(if|for|while|switch|}  *else) /) && substr($0, 1, length(chained) + 1) !~ /^ +$/ { chained = "-" }
+    /^ *if \(rc == DR_OK\) [{]$/ { chained = indent }
+    /(^|[^_a-z])is_so([^_a-z]|_out)/ { complain(FNR, "name a boolean after its claim") }
+    /^enum [a-z_]*(dialect|engine) [{]/ && FILENAME !~ /\/dialect\.h$/ { complain(FNR, "use enum dr_dialect") }
+    /dr_sqldb_(exec|query|run_with)\(/ && FILENAME ~ /^src\/(shards|jobs\/sql)\// { complain(FNR, "use sql/db/script.h") }
     /rc = rc == DR_OK/ { complain(FNR, "write the condition as an if, or leave with goto out") }
     previous ~ /if \(rc != DR_OK\) [{]$/ && /^ *return rc;/ { complain(FNR, "use DR_TRY") }
     previous ~ /= dr_(arena_(create|alloc|strdup|printf)|[cm]alloc|strdup|asprintf)\(.*;$/ &&
