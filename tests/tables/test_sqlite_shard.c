@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The promises of shards/shard.h, kept by SQLite files. */
+#include "shards/admin.h"
 #include "support/sqlite_waits.h"
 #include "tables/fleet_world.h"
 
@@ -476,6 +477,18 @@ static void lost_replies_may_be_repeated(void **state)
     }
 }
 
+static void a_change_is_one_statement_or_only_a_comment(void **state)
+{
+    (void)state;
+    fresh_nodes();
+    must(dr_shard_ensure(node[0], &users_s0, COLUMNS, "", &err));
+    assert_int_equal(dr_shard_change(node[0], &users_s0, "DELETE FROM {shard}; DROP TABLE {shard}",
+                                     false, 1000, &err),
+                     DR_INPUT);
+    must(dr_shard_change(node[0], &users_s0, "/* {shard} */;", false, 1000, &err));
+    must(dr_shard_change(node[0], &users_s0, "-- nothing to undo on {shard}", true, 1000, &err));
+}
+
 static void records_say_what_is_there(void **state)
 {
     (void)state;
@@ -542,6 +555,7 @@ int main(void)
         cmocka_unit_test(columns_that_cannot_be_moved_are_refused_and_leave_nothing),
         cmocka_unit_test(a_null_key_is_refused_and_not_lost),
         cmocka_unit_test(lost_replies_may_be_repeated),
+        cmocka_unit_test(a_change_is_one_statement_or_only_a_comment),
         cmocka_unit_test(records_say_what_is_there),
         cmocka_unit_test_teardown(a_file_with_shards_is_still_a_plain_file, stop_nodes),
     };

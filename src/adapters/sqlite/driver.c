@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "sql/text/sqlscan.h"
 
 enum { CACHED_SQL_BYTES_MAX = 8192 };
 
@@ -117,6 +118,16 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
     return rc;
 }
 
+/* A user may give a comment as the undo of a change. */
+static bool is_empty(const char *sql)
+{
+    struct dr_sql_token t = {sql, 0};
+    do {
+        t = dr_sql_scan_after(DR_SQL_SQLITE, t);
+    } while (dr_sql_token_is(t, ";"));
+    return t.len == 0;
+}
+
 static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_value *param,
                                 uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                                 void *arg, struct dr_err *err)
@@ -124,6 +135,9 @@ static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_val
     struct sqlite_node *n = impl;
     *affected = 0;
     DR_TRY(sqlite_node_connect(n, err));
+    if (is_empty(sql)) {
+        return DR_OK;
+    }
     if (strcmp(sql, "START TRANSACTION") == 0) {
         return sqlite_begin_write(n, err);
     }
