@@ -289,7 +289,7 @@ static enum dr_code show(struct showing *s, struct dr_err *err)
 
 enum dr_code dr_cli_archive_show(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
-    struct dr_cli_rows source;
+    struct dr_cli_rows source = {0};
     const uint64_t limit = dr_args_u64(c->args, "limit", ROWS_SHOWN_DEFAULT);
     struct showing s = {.c = c, .source = &source, .left = limit == 0 ? UINT64_MAX : limit};
     const enum dr_code rc = show(&s, err);

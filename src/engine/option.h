@@ -76,12 +76,12 @@ struct dr_option {
      * last value wins, and an empty value is ignored. */
     bool is_optparse;
     bool is_question; /* read only by the form's `answer` */
-    const char *key;  /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
 
-    /* About the key; see key.h. For "older_than.age" they are about "older_than". */
+    /* About its key; see key.h. For "older_than.age" they are about "older_than". */
     unsigned shown;  /* its rank among the keys that status and confirmations show; 0: not shown */
     unsigned traits; /* of enum dr_key_trait */
     enum dr_edit safe_edit;
+    const char *key;   /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
     size_t at;         /* with DR_KEY_READ: the offset of its field in r->details */
     uint64_t min, max; /* with DR_KEY_READ: the bounds of a number */
 };

@@ -284,7 +284,8 @@ static bool is_needed(const struct family_run *r, const struct family_section *s
 {
     bool is_wanted = family_counts_get(&r->chosen.needed, family_row_identity(s, row)) > 0;
     for (const struct family_reference *ref = s->children; ref != NULL; ref = ref->next) {
-        is_wanted = is_wanted || family_counts_get(&r->chosen.needed, family_reference_hash(ref, row)) > 0;
+        is_wanted =
+            is_wanted || family_counts_get(&r->chosen.needed, family_reference_hash(ref, row)) > 0;
     }
     return is_wanted;
 }
