@@ -450,7 +450,7 @@ static void prepare(struct preparer *p, bool has_holds)
                                  .is_erasing = true,
                                  .has_holds = has_holds,
                                  .keeps_connections = true};
-    if (has_queue && !e->is_replay) {
+    if (subject_ok(s) && has_queue && !e->is_replay) {
         s->rc = dr_erasure_each_of_people(p->context->queue, e->people, note_earlier, p, &s->err);
     }
     if (subject_ok(s)) {
