@@ -63,6 +63,7 @@ def every_type_comes_back(f):
         for database in (f, *f.case.nodes.all[:2]):
             database.ask(column_types.POSTGRES_SETUP)
         refused = ["id mood PRIMARY KEY", "id mood[] PRIMARY KEY", "id INT PRIMARY KEY, c regclass"]
+        f.create("loose", "id INT PRIMARY KEY, c INT UNIQUE")  # Spider refuses this; here it is a warning
     else:
         lacking = [c for c in columns if c.declared.startswith(SPIDER_LACKS)]
         columns = [c for c in columns if c not in lacking and c.parquet != column_types.BAD_TEXT]

@@ -60,7 +60,8 @@ static enum dr_code read_expiries(struct redis_store *s, const char *node,
         const struct redis_call *c = &l->call[at++];
         if (c->reply->type != REDIS_REPLY_INTEGER) {
             return redis_fail_reply(c->to, c->reply, command, err);
-        } else if (c->reply->integer == -2) {
+        }
+        if (c->reply->integer == -2) {
             l->value[i].payload = NULL; /* gone in between */
         } else {
             l->value[i].expires_ms = c->reply->integer < 0 ? -1 : origin + c->reply->integer;

@@ -77,9 +77,8 @@ static enum dr_code ask_info(const struct redis_store *s, struct redis_node *n,
     DR_TRY(redis_ask(n, &reply, err, 1, words));
     if (reply->type != REDIS_REPLY_STRING) {
         return redis_fail_reply(n, reply, "INFO", err);
-    } else {
-        check_info(s, n, reply->str, out);
     }
+    check_info(s, n, reply->str, out);
     return DR_OK;
 }
 
@@ -102,7 +101,8 @@ static enum dr_code check_node(struct redis_store *s, struct redis_node *n, stru
     DR_TRY(rc);
     if (reply->type == REDIS_REPLY_ERROR && !redis_is_unavailable(reply)) {
         return redis_fail_reply(n, reply, "PING", err);
-    } else if (limit_ms > 0 && spent_ms > limit_ms) {
+    }
+    if (limit_ms > 0 && spent_ms > limit_ms) {
         say(out, DR_BRAKE_LATENCY, n, "PING took %" PRId64 " ms, max_ping_ms is %" PRId64, spent_ms,
             limit_ms);
     }

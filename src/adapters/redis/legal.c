@@ -113,10 +113,9 @@ static enum dr_code scan_node(struct census *c, struct redis_node *n, const char
         if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 ||
             r->element[0]->type != REDIS_REPLY_STRING) {
             return redis_fail_reply(n, r, "SCAN", err);
-        } else {
-            dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
-            DR_TRY(take_page(c, n, r->element[1], err));
         }
+        dr_copy_text(cursor, sizeof cursor, r->element[0]->str);
+        DR_TRY(take_page(c, n, r->element[1], err));
     } while (strcmp(cursor, "0") != 0);
     return DR_OK;
 }

@@ -54,12 +54,11 @@ static enum dr_code read_page(struct redis_node *n, char cursor[PREFIX_BYTES], j
     DR_TRY(redis_ask(n, &r, err, 4, (const char *[]){"SCAN", cursor, "COUNT", "500"}));
     if (r->type != REDIS_REPLY_ARRAY || r->elements != 2 || r->element[0]->str == NULL) {
         return redis_fail_reply(n, r, "SCAN", err);
-    } else {
-        dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
-        *count += r->element[1]->elements;
-        for (size_t i = 0; i < r->element[1]->elements; i++) {
-            DR_TRY(note_key(n, r->element[1]->element[i], groups, err));
-        }
+    }
+    dr_copy_text(cursor, PREFIX_BYTES, r->element[0]->str);
+    *count += r->element[1]->elements;
+    for (size_t i = 0; i < r->element[1]->elements; i++) {
+        DR_TRY(note_key(n, r->element[1]->element[i], groups, err));
     }
     return DR_OK;
 }

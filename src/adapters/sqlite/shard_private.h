@@ -3,7 +3,7 @@
  * of it. Every call is one transaction, so nothing half made is ever seen.
  *
  * Names in the file: the shard's table NAME or, held, drover_held_NAME; its log drover_log_NAME;
- * triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or x, see
+ * triggers drover_fence_?_NAME and drover_log_?_NAME, ? being i, u or d (and r or q, see
  * shard_capture.c). A trigger of the fence lets
  * writes pass while drover_pass has a row: only drover puts one there, and takes it away before its
  * transaction ends, so nobody else ever sees it. */

@@ -97,7 +97,7 @@ static enum dr_code count_row(void *arg, const struct dr_value *value, uint32_t 
     return DR_OK;
 }
 
-static void dr_auto_hashes(struct census *c)
+static void dr_auto_census(struct census *c)
 {
     dr_free(c->hash);
     dr_str_fini(&c->text);
@@ -106,7 +106,7 @@ static void dr_auto_hashes(struct census *c)
 static enum dr_code take_census(struct sqlite_node *n, const struct sqlite_walk *w,
                                 const struct dr_range *r, struct dr_err *err)
 {
-    DR_AUTO(hashes) struct census c = {.shares = 1};
+    DR_AUTO(census) struct census c = {.shares = 1};
     struct sqlite_twins *t = n->twins;
     enum dr_code rc = sqlite_walk_rows(n, w, r, take_row, &c, err);
     if (rc == DR_STOPPED) {

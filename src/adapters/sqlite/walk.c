@@ -303,13 +303,13 @@ static void add_columns(const struct scan *c, struct dr_sql_script *x)
     }
 }
 
-/* With `is_namedrted` the order does not tempt SQLite to read another index. */
-static void add_order(struct dr_sql_script *x, const struct sqlite_walk *w, bool is_namedrted)
+/* With `is_sorted` the order does not tempt SQLite to read another index. */
+static void add_order(struct dr_sql_script *x, const struct sqlite_walk *w, bool is_sorted)
 {
     dr_str_add(&x->text, " ORDER BY ");
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&x->text, i == 0 ? "" : ", ");
-        sqlite_add_ref(x, &w->ref[i], is_namedrted);
+        sqlite_add_ref(x, &w->ref[i], is_sorted);
     }
 }
 

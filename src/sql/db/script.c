@@ -32,7 +32,9 @@ void dr_sql_script_fini(struct dr_sql_script *x)
     dr_arena_destroy(x->owns_arena ? x->arena : NULL);
     dr_str_fini(&x->text);
     dr_free(x->param);
-    *x = (struct dr_sql_script){.rc = x->rc, .err = x->err};
+    x->arena = NULL;
+    x->param = NULL;
+    x->param_count = x->param_room = 0;
 }
 
 /* ---- failures ---- */

@@ -44,7 +44,7 @@ struct dr_sql_script {
 /* Without an arena, texts and rows last until dr_sql_script_fini. `db` may be NULL if the caller
  * fails the script at once. */
 struct dr_sql_script dr_sql_script(struct dr_sqldb *db, struct dr_arena *arena, struct dr_err *err);
-void dr_sql_script_fini(struct dr_sql_script *x); /* keeps `rc`; accepts a zeroed one */
+void dr_sql_script_fini(struct dr_sql_script *x); /* releases only memory; accepts a zeroed one */
 
 static inline void dr_auto_script(struct dr_sql_script *x)
 {

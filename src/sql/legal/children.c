@@ -37,14 +37,14 @@ static void add_referring(const struct dr_sql_table *parent, const struct dr_sql
     }
     for (uint32_t i = 0; is_recursive && i < k->columns.count; i++) {
         dr_str_add(out, i == 0 ? " UNION SELECT " : ", ");
-        hold_add_table(out, "drover_row", k->parent_column[i]);
+        dr_sql_quote_table(out, "drover_row", k->parent_column[i]);
     }
     for (uint32_t i = 0; is_recursive && i < k->columns.count; i++) {
         dr_str_addf(out, i == 0 ? " FROM %s drover_row, drover_tree WHERE " : " AND ",
                     parent->quoted);
-        hold_add_table(out, "drover_row", k->child_column[i]);
+        dr_sql_quote_table(out, "drover_row", k->child_column[i]);
         dr_str_add(out, " = ");
-        hold_add_table(out, "drover_tree", k->parent_column[i]);
+        dr_sql_quote_table(out, "drover_tree", k->parent_column[i]);
     }
     dr_str_add(out, is_recursive ? ") SELECT * FROM drover_tree)" : ")");
     for (uint32_t i = 0; i < k->columns.count; i++) {

@@ -41,7 +41,7 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
                                    struct dr_err *err)
 {
     struct dr_str sql = {0};
-    hold_add_table(&sql, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table"));
+    dr_sql_quote_table(&sql, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table"));
     const enum dr_code rc = hold_probe(db, sql.data, err);
     dr_str_fini(&sql);
     r->is_missing = hold_is_rejection(rc);
@@ -152,7 +152,7 @@ static void add_reader(struct reading *g, const json_t *hold)
         dr_str_add(&g->terms, ") IN (SELECT ");
         hold_add_names(&g->terms, k->child_column, k->columns.count);
         dr_str_add(&g->terms, " FROM ");
-        hold_add_table(&g->terms, k->child_schema, k->child_table);
+        dr_sql_quote_table(&g->terms, k->child_schema, k->child_table);
         dr_str_add(&g->terms, " WHERE ");
         add_held(hold, k->child_table, &g->terms);
         dr_str_add(&g->terms, ")) IS TRUE");

@@ -46,7 +46,7 @@ enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const c
     dr_str_add(&sql, "SELECT count(*), count(CASE WHEN ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " THEN 1 END) FROM ");
-    hold_add_table(&sql, schema, table);
+    dr_sql_quote_table(&sql, schema, table);
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
     dr_str_add(&sql, " IS NOT FALSE");

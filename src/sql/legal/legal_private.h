@@ -21,7 +21,6 @@ struct dr_value hold_parameter(const char *text); /* NULL becomes "" */
 /* Appends the text of each row's first column to the array `arg`. */
 enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count,
                             struct dr_err *err);
-void hold_add_table(struct dr_str *sql, const char *schema, const char *table);
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count);
 /* Runs `sql` with the settings of `hold`, which may be NULL, and releases it. Without `row`, the
  * first column of each row is added to the uint64_t at `arg`. */

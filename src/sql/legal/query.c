@@ -17,11 +17,6 @@ enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count,
     return dr_json_add(arg, json_stringn_nocheck(v[0].data, v[0].len), err);
 }
 
-void hold_add_table(struct dr_str *sql, const char *schema, const char *table)
-{
-    dr_sql_quote_table(sql, schema, table);
-}
-
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
@@ -114,7 +109,7 @@ static enum dr_code count_where(struct dr_sqldb *db, const json_t *hold, const c
 {
     struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT count(*) FROM ");
-    hold_add_table(&sql, schema, table);
+    dr_sql_quote_table(&sql, schema, table);
     dr_str_add(&sql, " WHERE ");
     dr_sql_add_where(&sql, where);
     const enum dr_code rc = hold_ask(db, hold, &sql, NULL, out, err);
@@ -160,7 +155,7 @@ static enum dr_code add_table(json_t *list, const char *schema, const char *tabl
                               struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str sql = {0};
-    hold_add_table(&sql, schema, table);
+    dr_sql_quote_table(&sql, schema, table);
     const bool is_added = json_array_append_new(list, json_string_nocheck(sql.data)) == 0;
     return is_added ? DR_OK : dr_fail_text(err);
 }
