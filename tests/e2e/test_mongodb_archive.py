@@ -288,7 +288,7 @@ def format_1(cluster, drover):
         same(split_dump(export(drover, "--format", "bson", "--table", table["table"], source=folder)), found)
         key = str(decode(found[0])["_id"])
         same(as_bytes(lines(drover, "--table", table["table"], "--key", key, source=folder)), found[:1])
-    if (drover.program.parent.parent / "lib/drover").is_dir():  # the installed program, now without its modules
+    if (Path(drover.program).parent.parent / "lib/drover").is_dir():  # the installed program, now without its modules
         (drover.folder / "lib/drover").mkdir(parents=True)
         (drover.folder / "bin").mkdir()
         drover.program = shutil.copy(drover.program, drover.folder / "bin")
