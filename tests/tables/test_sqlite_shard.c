@@ -485,7 +485,10 @@ static void a_change_is_one_statement_or_only_a_comment(void **state)
     assert_int_equal(dr_shard_change(node[0], &users_s0, "DELETE FROM {shard}; DROP TABLE {shard}",
                                      false, 1000, &err),
                      DR_INPUT);
-    must(dr_shard_change(node[0], &users_s0, "/* {shard} */;", false, 1000, &err));
+    assert_int_equal(dr_shard_change(node[0], &users_s0, "DELETE FROM {shard} WHERE :x IS NULL",
+                                     false, 1000, &err),
+                     DR_INPUT);
+    must(dr_shard_change(node[0], &users_s0, "DELETE FROM {shard}; /* all */", false, 1000, &err));
     must(dr_shard_change(node[0], &users_s0, "-- nothing to undo on {shard}", true, 1000, &err));
 }
 

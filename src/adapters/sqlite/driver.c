@@ -87,14 +87,27 @@ static enum dr_code read_rows(struct sqlite_node *n, sqlite3_stmt *st, dr_sqldb_
     }
 }
 
+/* A user may give a comment as the undo of a change. */
+static bool is_empty(const char *sql)
+{
+    struct dr_sql_token t = {sql, 0};
+    do {
+        t = dr_sql_scan_after(DR_SQL_SQLITE, t);
+    } while (dr_sql_token_is(t, ";"));
+    return t.len == 0;
+}
+
 static enum dr_code run_prepared(struct sqlite_node *n, sqlite3_stmt *st, const char *sql,
                                  const struct dr_value *param, uint32_t param_count,
                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     const char *tail = sql + strlen(sqlite3_sql(st));
-    if (tail[strspn(tail, " \t\r\n;")] != '\0') {
+    if (!is_empty(tail)) {
         return dr_fail(err, DR_INPUT, "the statement is followed by another statement: \"%.60s\"",
                        tail);
+    }
+    if ((uint32_t)sqlite3_bind_parameter_count(st) > param_count) { /* SQLite would take NULL */
+        return dr_fail(err, DR_INPUT, "the statement has a parameter; write its value instead");
     }
     DR_TRY(sqlite_bind(n, st, param, param_count, err));
     n->writes += !sqlite3_stmt_readonly(st);
@@ -116,16 +129,6 @@ static enum dr_code run_statement(struct sqlite_node *n, const char *sql,
         (void)sqlite3_finalize(st);
     }
     return rc;
-}
-
-/* A user may give a comment as the undo of a change. */
-static bool is_empty(const char *sql)
-{
-    struct dr_sql_token t = {sql, 0};
-    do {
-        t = dr_sql_scan_after(DR_SQL_SQLITE, t);
-    } while (dr_sql_token_is(t, ";"));
-    return t.len == 0;
 }
 
 static enum dr_code run_on_node(void *impl, const char *sql, const struct dr_value *param,
