@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Surveys the layout, or the schema of a plain file: collections, chunks and exact row counts.
  * Changes nothing. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -608,6 +609,7 @@ static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
     for (uint32_t i = 0; rc == DR_OK && i < v->survey->collection_count; i++) {
         v->at = &v->survey->collection[i];
         v->table = v->store->is_plain ? v->at->name + strlen("main.") : v->at->name;
+        assert(v->listed != NULL);
         v->primary = v->listed[i].primary;
         rc = survey_collection(v, err);
         if (rc != DR_OK) {

@@ -76,8 +76,9 @@ static enum dr_code start(struct sqlite_store *store, const struct dr_shard_id *
     struct sqlite_node *n = NULL;
     *s = (struct sqlite_shard){0};
     if (!store->is_plain) {
-        return dr_fail(err, DR_UNSUPPORTED, "%s: a layout file; shards live in plain files only",
-                       store->path);
+        (void)dr_fail(err, DR_UNSUPPORTED, "%s: a layout file; shards live in plain files only",
+                      store->path);
+        return DR_UNSUPPORTED;
     }
     DR_TRY(sqlite_node_find(store, "main", &n, err));
     *s = (struct sqlite_shard){.node = n, .sql = dr_sql_script(n->db, NULL, err), .id = id};
