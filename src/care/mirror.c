@@ -6,13 +6,13 @@
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/backoff.h"
+#include "base/bell.h"
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/json.h"
@@ -54,7 +54,7 @@ struct tracked {
 struct dr_mirror {
     struct dr_mirror_config config;
     pthread_t thread;
-    atomic_bool is_stopping;
+    struct dr_bell stop;
     /* All below belongs to the thread. */
     struct tracked *op; /* by id */
     size_t count, room;
@@ -383,12 +383,8 @@ static bool has_news(struct dr_mirror *m)
     return false;
 }
 
-static bool is_time_over(void *arg)
+static bool is_time_over(struct dr_mirror *m)
 {
-    struct dr_mirror *m = arg;
-    if (atomic_load(&m->is_stopping)) {
-        return true;
-    }
     dr_mono_ms now = dr_mono_now();
     const bool is_shared = dr_queue_is_shared(m->config.queue);
     if (now - m->asked_at < (is_shared ? SHARED_EVENT_MS : EVENT_MS) ||
@@ -419,10 +415,15 @@ static uint64_t wait_of(const struct dr_mirror *m, uint64_t took_ms)
 static void *mirror_main(void *arg)
 {
     struct dr_mirror *m = arg;
-    while (!atomic_load(&m->is_stopping)) {
-        dr_mono_ms begin = dr_mono_now();
-        look(m, false);
-        (void)dr_wait_ms(wait_of(m, (uint64_t)(dr_mono_now() - begin)), is_time_over, m);
+    dr_mono_ms due_at = 0;
+    for (dr_mono_ms left = 0; dr_bell_wait(&m->stop, (uint64_t)left);) {
+        const dr_mono_ms begin = dr_mono_now();
+        if (begin >= due_at || is_time_over(m)) {
+            look(m, false);
+            due_at = dr_mono_now() + (dr_mono_ms)wait_of(m, (uint64_t)(dr_mono_now() - begin));
+        }
+        left = due_at - dr_mono_now();
+        left = left < 0 ? 0 : left < EVENT_MS ? left : EVENT_MS;
     }
     look(m, true);
     return NULL;
@@ -437,7 +438,9 @@ enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror 
     m->config.interval_ms = c->interval_ms == 0 ? INTERVAL_MS : c->interval_ms;
     m->config.retry_first_ms = c->retry_first_ms == 0 ? RETRY_FIRST_MS : c->retry_first_ms;
     m->config.retry_max_ms = c->retry_max_ms == 0 ? RETRY_MAX_MS : c->retry_max_ms;
+    dr_bell_init(&m->stop);
     if (pthread_create(&m->thread, NULL, mirror_main, m) != 0) {
+        dr_bell_fini(&m->stop);
         dr_free(m);
         return dr_fail(err, DR_NOMEM,
                        "cannot start a thread for the status records; raise the limit of processes "
@@ -450,8 +453,9 @@ enum dr_code dr_mirror_start(const struct dr_mirror_config *c, struct dr_mirror 
 void dr_mirror_stop(struct dr_mirror *m)
 {
     if (m != NULL) {
-        atomic_store(&m->is_stopping, true);
+        dr_bell_close(&m->stop);
         (void)pthread_join(m->thread, NULL);
+        dr_bell_fini(&m->stop);
         dr_free(m->op);
         dr_free(m);
     }

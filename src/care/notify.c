@@ -3,12 +3,11 @@
 #include "care/notify.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/backoff.h"
+#include "base/bell.h"
 #include "base/json_build.h"
 #include "base/mem.h"
 #include "care/hook.h"
@@ -38,7 +37,7 @@ struct dr_notifier {
     dr_wall_ms since; /* earlier endings have been dealt with */
     json_t *seen;     /* the ids of the events that were true at the last poll */
     bool is_unsaved;
-    atomic_bool is_stopping;
+    struct dr_bell stop;
     pthread_t thread;
 };
 
@@ -299,12 +298,6 @@ static void note_sent(void *arg)
     }
 }
 
-static bool is_stopping(void *arg)
-{
-    struct dr_notifier *n = arg;
-    return atomic_load(&n->is_stopping);
-}
-
 static bool has_news(struct dr_notifier *n)
 {
     uint64_t version = 0;
@@ -337,7 +330,7 @@ static void *notifier_main(void *arg)
 {
     struct dr_notifier *n = arg;
     for (bool is_last = false; !is_last;) {
-        is_last = dr_wait_ms(LOOK_MS, is_stopping, n);
+        is_last = !dr_bell_wait(&n->stop, LOOK_MS);
         const int64_t term = dr_queue_begin_leading(n->queue);
         if (term == 0) {
             continue;
@@ -358,6 +351,7 @@ static void destroy(struct dr_notifier *n)
     }
     dr_outbox_fini(&n->outbox);
     json_decref(n->seen);
+    dr_bell_fini(&n->stop);
     dr_free(n);
 }
 
@@ -385,6 +379,7 @@ struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, 
     struct dr_notifier *n = dr_calloc(1, sizeof *n);
     n->queue = q;
     n->log = log;
+    dr_bell_init(&n->stop);
     if ((start(n, config, &err)) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "no notifications will be sent", &err);
         destroy(n);
@@ -396,7 +391,7 @@ struct dr_notifier *dr_notifier_start(struct dr_queue *q, const json_t *config, 
 void dr_notifier_stop(struct dr_notifier *n)
 {
     if (n != NULL) {
-        atomic_store(&n->is_stopping, true);
+        dr_bell_close(&n->stop);
         (void)pthread_join(n->thread, NULL);
         destroy(n);
     }
