@@ -106,7 +106,7 @@ static void take_parent(struct sql_reading *r, const struct dr_value *v)
 
 void sql_table_read_parents(struct sql_reading *r)
 {
-    sql_table_ask(r, r->sql->parents, take_parent);
+    sql_table_ask(r, r->lacks_parents ? NULL : r->sql->parents, take_parent);
 }
 
 static void take_child(struct sql_reading *r, const struct dr_value *v)
@@ -239,7 +239,7 @@ void sql_table_read_children(struct sql_reading *r)
     struct dr_sql_table *t = r->table;
     uint32_t kept = 0;
     if (r->sql->children != NULL) {
-        sql_table_ask(r, r->sql->children, take_child);
+        sql_table_ask(r, r->lacks_children ? NULL : r->sql->children, take_child);
     } else if (t->is_transactional) {
         read_innodb_children(r);
     }

@@ -156,7 +156,7 @@ void sql_table_read_storage(struct sql_reading *r)
 {
     struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->storage, take_storage);
-    sql_table_ask(r, r->sql->partitions, take_partition);
+    sql_table_ask(r, r->lacks_partitions ? NULL : r->sql->partitions, take_partition);
     if (r->has_publications) {
         sql_table_ask(r, r->sql->publication, take_publication);
     }

@@ -22,8 +22,15 @@ static void take_table(struct sql_reading *r, const struct dr_value *v)
     t->has_deferrable_trigger = sql_table_is_true(&v[11]);
     t->can_check_itself = sql_table_is_true(&v[12]);
     t->is_without_rowid = sql_table_is_true(&v[13]);
-    t->sight = t->dialect == DR_SQL_POSTGRES ? (enum dr_sight)v[14].i : DR_SEES_ALL;
-    t->identity = t->dialect == DR_SQL_POSTGRES ? sql_table_text(r, &v[15]) : NULL;
+    t->sight = DR_SEES_ALL;
+    if (t->dialect == DR_SQL_POSTGRES) {
+        t->sight = (enum dr_sight)v[14].i;
+        t->identity = sql_table_text(r, &v[15]);
+        r->lacks_parents = !sql_table_is_true(&v[16]);
+        r->lacks_children = !sql_table_is_true(&v[17]);
+        r->lacks_triggers = !sql_table_is_true(&v[18]);
+        r->lacks_partitions = !sql_table_is_true(&v[19]);
+    }
 }
 
 static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)

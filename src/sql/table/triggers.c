@@ -65,7 +65,7 @@ static void take_trigger(struct sql_reading *r, const struct dr_value *v)
 
 void sql_table_read_triggers(struct sql_reading *r)
 {
-    sql_table_ask(r, r->sql->triggers, take_trigger);
+    sql_table_ask(r, r->lacks_triggers ? NULL : r->sql->triggers, take_trigger);
 }
 
 bool dr_sql_table_fires(const struct dr_sql_table *t, unsigned events)

@@ -43,5 +43,10 @@ SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v'
                               ELSE 2 END
                   FROM policy WHERE polcmd <> 'd') END,
        -- A restored dump may get the same oid, so add the transaction that created the table.
-       (SELECT concat(c.oid, '/', xmin) FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1)
+       (SELECT concat(c.oid, '/', xmin) FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
+       -- Whether the queries for parents, children, triggers and partitions could find anything.
+       EXISTS (SELECT FROM rule WHERE contype = 'f'),
+       c.relhassubclass OR EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid),
+       c.relhassubclass OR c.relhastriggers OR c.relhasrules,
+       c.relhassubclass
 FROM pg_class c WHERE c.oid = (SELECT oid FROM t)
