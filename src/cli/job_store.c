@@ -98,7 +98,11 @@ enum dr_code dr_cli_store_here(struct dr_cli *c, json_t *job, const char *name, 
     } else if (rc == DR_OK) {
         rc = store_approved(c, &p, will_run, op_id_out, err);
     }
-    dr_prepared_fini(&p);
+    if (rc == DR_OK && *op_id_out != 0 && will_run && !c->is_following && c->served == NULL) {
+        dr_prepared_pass_on(&p);
+    } else {
+        dr_prepared_fini(&p);
+    }
     return rc;
 }
 

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/custody/mark.h"
 #include "engine/job/promise.h"
 #include "engine/legal/legal_hold.h"
@@ -23,6 +24,8 @@
 #include "engine/request/paths.h"
 #include "engine/secrecy/secrecy.h"
 #include "obs/log.h"
+#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_spare.h"
 #include "store/sharded.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17 };
@@ -66,10 +69,18 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     return dr_request_guard(out->request, &rules->protect, err);
 }
 
+static bool is_on_sql_table(const struct dr_request *r)
+{
+    const char *engine = dr_url_engine(r->store_url);
+    return r->kind->needs_spec && r->kind->runner == NULL && engine != NULL &&
+           dr_is_listed(engine, "mysql postgres");
+}
+
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
     const struct dr_request *r = p->request;
+    dr_sqldb_lend(is_on_sql_table(r)); /* until dr_job_plan returns */
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
     if (context != NULL) {
         DR_TRY(dr_legal_hold_compare(context->queue, err));
@@ -78,6 +89,26 @@ static enum dr_code open_session(const struct dr_context *context, struct dr_pre
         DR_TRY(dr_legal_hold_apply(context->queue, r->store_url, p->session.store, err));
     }
     return dr_legal_hold_guard_session(&p->session, err);
+}
+
+/* The parts of a phase share the catalog's answers about the table. */
+static enum dr_code run_phase(enum dr_code (*phase)(struct dr_prepared *p, struct dr_err *err),
+                              struct dr_prepared *p, struct dr_err *err)
+{
+    if (!is_on_sql_table(p->request)) {
+        return phase(p, err);
+    }
+    dr_sqldb_catalog_begin();
+    const enum dr_code rc = phase(p, err);
+    dr_sqldb_catalog_end();
+    return rc;
+}
+
+/* A survey can take long, so these checks read the catalog again. */
+static enum dr_code check_promise(struct dr_prepared *p, struct dr_err *err)
+{
+    DR_TRY(dr_promise_check(p->plan, p->session.store, err));
+    return p->request->is_preview ? DR_OK : dr_space_measure(p->plan, p->session.store, err);
 }
 
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
@@ -166,7 +197,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         warn_of_files(p->request, err);
     }
     DR_TRY(open_session(context, p, err));
-    enum dr_code rc = survey(p, err);
+    enum dr_code rc = run_phase(survey, p, err);
     const char *colon = strchr(p->request->store_url, ':');
     const bool has_address = colon == NULL || colon[1] != '\0';
     if (rc != DR_OK && rc != DR_INPUT && kind->locate == NULL && has_address) {
@@ -187,10 +218,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
             dr_promise_bucket(context->queue, p->plan, context->archive_url, &p->archive_url, err));
     }
     DR_TRY(dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err));
-    DR_TRY(dr_promise_check(p->plan, p->session.store, err));
-    if (!p->request->is_preview) {
-        DR_TRY(dr_space_measure(p->plan, p->session.store, err));
-    }
+    DR_TRY(run_phase(check_promise, p, err));
     return check_commands(p, err);
 }
 
@@ -198,6 +226,7 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
                          struct dr_prepared *p, enum dr_error_source *place_out, struct dr_err *err)
 {
     enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
+    dr_sqldb_lend(false);
     if (rc != DR_OK) {
         dr_request_explain(p->request, rc, err);
     }
@@ -221,6 +250,13 @@ void dr_prepared_fini(struct dr_prepared *p)
     dr_request_destroy(p->request);
     json_decref(p->job);
     memset(p, 0, sizeof *p);
+}
+
+void dr_prepared_pass_on(struct dr_prepared *p)
+{
+    dr_sqldb_spare_pass(is_on_sql_table(p->request));
+    dr_prepared_fini(p);
+    dr_sqldb_spare_pass(false);
 }
 
 bool dr_job_is_nothing_due(const struct dr_prepared *p)

@@ -41,6 +41,8 @@ DR_MUST enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct 
                                  struct dr_prepared *p, enum dr_error_source *place_out,
                                  struct dr_err *err);
 void dr_prepared_fini(struct dr_prepared *p); /* fine on a zeroed one */
+/* The same where this process is about to run the job: its worker need not log in again. */
+void dr_prepared_pass_on(struct dr_prepared *p);
 
 /* A plan without steps is a success that is not stored and uses up no idempotency key. */
 bool dr_job_is_nothing_due(const struct dr_prepared *p);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "engine/worker/worker_private.h"
+#include "sql/db/sqldb_spare.h"
 
 enum { CONFIRM_EVERY_MS = 1000 };
 
@@ -33,8 +34,10 @@ enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
     struct worker_store *s = &w->store[w->store_count];
     *s = (struct worker_store){.url = dr_strdup(url)};
     dr_layout_create(&s->layout);
+    dr_sqldb_spare_pass(runner == NULL && l->tries <= 1);
     enum dr_code rc =
         dr_address_open(w->pool->config->queue, w->pool->config->context, l, &s->session, err);
+    dr_sqldb_spare_pass(false);
     if (rc != DR_OK) {
         dr_worker_close_store(s);
         return rc;

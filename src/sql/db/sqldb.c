@@ -8,11 +8,13 @@
 #include <string.h>
 
 #include "base/build.h"
+#include "base/hash.h"
 #include "base/named.h"
 #include "base/text.h"
 #include "base/url.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_fence.h"
+#include "sql/db/sqldb_memory_private.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqltext.h"
@@ -25,6 +27,7 @@ struct dr_sqldb {
     const struct dr_sqldb_driver *driver;
     void *impl; /* NULL: not connected */
     bool is_borrowed;
+    bool is_lent_out;    /* see dr_sqldb_borrow */
     bool is_pinned;      /* the caller's transactions are savepoints in one of ours */
     bool keeps_locks;    /* see dr_sqldb_keep_locks */
     bool has_idle_limit; /* the server ends a transaction that is left open (sqldb_fence.h) */
@@ -154,6 +157,15 @@ static enum dr_code connect_now(struct dr_sqldb *db, struct dr_err *err)
     return pass_gate(db, err);
 }
 
+static _Thread_local bool is_lending;
+static _Thread_local struct dr_sqldb *lent;
+
+void dr_sqldb_lend(bool is_on)
+{
+    is_lending = is_on;
+    lent = NULL;
+}
+
 static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_sqldb **out,
                             struct dr_err *err)
 {
@@ -168,6 +180,8 @@ static enum dr_code open_as(enum dr_dialect dialect, const char *url, struct dr_
         dr_sqldb_close(db);
         db = NULL;
     }
+    lent = is_lending ? db : lent;
+    is_lending = false;
     *out = db;
     return rc;
 }
@@ -276,6 +290,35 @@ enum dr_code dr_sqldb_open_any(const char *url, struct dr_sqldb **out, struct dr
                                : dr_sqldb_open(url, out, err);
 }
 
+static bool is_idle(const struct dr_sqldb *db)
+{
+    return db->tx == TX_NONE && !db->keeps_locks && !db->is_pinned;
+}
+
+enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err)
+{
+    DR_AUTO(secret) char *resolved = NULL;
+    if (lent == NULL || lent->is_lent_out || !is_idle(lent) || lent->watched != NULL ||
+        lent->info.dialect == DR_SQL_SQLITE || dr_named_resolve(url, &resolved, NULL) != DR_OK ||
+        strcmp(resolved != NULL ? resolved : url, lent->url) != 0) {
+        return dr_sqldb_open_any(url, out, err);
+    }
+    lent->is_lent_out = true;
+    *out = lent;
+    return DR_OK;
+}
+
+/* On PostgreSQL the borrower's time zone has ended with its transaction. */
+static void take_back(struct dr_sqldb *db)
+{
+    db->is_lent_out = false;
+    dr_sqldb_rollback(db);
+    if (db->impl != NULL && db->info.dialect == DR_SQL_MARIADB &&
+        run_plain(db, "SET time_zone = '+00:00'", NULL) != DR_OK) {
+        disconnect(db);
+    }
+}
+
 void dr_sqldb_wrap(const struct dr_sqldb_driver *driver, void *impl,
                    const struct dr_sqldb_info *info, struct dr_sqldb **out)
 {
@@ -288,9 +331,14 @@ void dr_sqldb_close(struct dr_sqldb *db)
     if (db == NULL) {
         return;
     }
+    if (db->is_lent_out) {
+        take_back(db);
+        return;
+    }
+    lent = lent == db ? NULL : lent;
     dr_sqldb_unpin(db); /* a pooler would close the server's connection too */
-    db->opened.needs_reset |= db->tx != TX_NONE || db->keeps_locks;
-    if (db->impl != NULL && !db->is_borrowed && !sqldb_spare_keep(db->url, &db->opened)) {
+    if (db->impl != NULL && !db->is_borrowed &&
+        !sqldb_spare_keep(db->url, &db->opened, is_idle(db))) {
         disconnect(db);
     }
     dr_text_wipe(db->url); /* it holds the password */
@@ -372,30 +420,9 @@ static void leave_setting(struct dr_sqldb *db, const struct dr_sqldb_setting *se
     }
 }
 
-/* `enter` runs first, unless it is NULL. */
-static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const char *sql,
-                                  const struct dr_value *param, uint32_t param_count,
-                                  uint64_t *affected, dr_sqldb_row_fn row, void *arg,
-                                  struct dr_err *err)
+static enum dr_code settle_failure(struct dr_sqldb *db, enum dr_code rc, bool is_harmless,
+                                   bool is_shielded, struct dr_err *err)
 {
-    DR_TRY(ensure_ready(db, err));
-    bool is_harmless = row != NULL && is_reading(sql);
-    /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
-    bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
-    enum dr_code rc = is_shielded ? run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
-    if (rc == DR_OK && enter != NULL) {
-        rc = run_plain(db, enter, err);
-    }
-    if (rc == DR_OK) {
-        sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
-        rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
-    }
-    if (rc == DR_OK && is_shielded) {
-        rc = run_plain(db, "RELEASE drover_pin", err);
-    }
-    if (rc == DR_OK) {
-        return DR_OK;
-    }
     bool is_lost = rc == DR_UNREACHABLE && !db->driver->is_alive(db->impl);
     if (is_lost) {
         disconnect(db);
@@ -417,6 +444,54 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         return DR_UNKNOWN;
     }
     return rc;
+}
+
+/* `enter` runs first, unless it is NULL. */
+static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const char *sql,
+                                  const struct dr_value *param, uint32_t param_count,
+                                  uint64_t *affected, dr_sqldb_row_fn row, void *arg,
+                                  struct dr_err *err)
+{
+    DR_TRY(ensure_ready(db, err));
+    bool is_harmless = row != NULL && is_reading(sql);
+    /* A failed query must not end the pin. Savepoints around writes would each use up an id. */
+    bool is_shielded = db->is_pinned && db->tx == TX_NONE && is_harmless;
+    enum dr_code rc = is_shielded ? run_plain(db, "SAVEPOINT drover_pin", err) : DR_OK;
+    if (rc == DR_OK && enter != NULL) {
+        rc = run_plain(db, enter, err);
+    }
+    if (rc == DR_OK) {
+        sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
+        rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+    }
+    if (rc == DR_OK && is_shielded) {
+        rc = run_plain(db, "RELEASE drover_pin", err);
+    }
+    return rc == DR_OK ? DR_OK : settle_failure(db, rc, is_harmless, is_shielded, err);
+}
+
+enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_row_fn row,
+                                  void *arg, struct dr_err *err)
+{
+    struct sqldb_spare *session = &db->opened;
+    const uint64_t hash = dr_fnv1a(DR_FNV_START, sql, strlen(sql));
+    uint32_t n = 0;
+    DR_TRY(ensure_ready(db, err));
+    while (n < session->prepared_count && session->prepared[n] != hash) {
+        n++;
+    }
+    if (n == SQLDB_PREPARED_MAX || db->info.is_pooled || db->is_borrowed) {
+        return dr_sqldb_query(db, sql, NULL, 0, row, arg, err);
+    }
+    const bool is_new = n == session->prepared_count;
+    DR_AUTO(free) char *prepare = dr_asprintf("PREPARE drover_read_%u AS %s", n, sql);
+    DR_AUTO(free) char *execute = dr_asprintf("EXECUTE drover_read_%u", n);
+    struct dr_sqldb_call call[] = {{.sql = prepare}, {.sql = execute, .row = row, .arg = arg}};
+    const enum dr_code rc = db->driver->send(db->impl, is_new ? call : call + 1, 1 + is_new, err);
+    if (is_new) { /* after a failure, the name may or may not be taken */
+        session->prepared[session->prepared_count++] = rc == DR_OK ? hash : 0;
+    }
+    return rc == DR_OK ? DR_OK : settle_failure(db, rc, true, false, err);
 }
 
 enum dr_code dr_sqldb_exec(struct dr_sqldb *db, const char *sql, const struct dr_value *param,

@@ -171,14 +171,40 @@ static void add_statement(const struct dr_value *query, uint32_t count, struct b
 
 /* ---- asking the server ---- */
 
+/* Writes the parameters into the statement, because PostgreSQL plans anew for each parameter.
+ * Returns false unless all are texts that need no escapes. */
+static bool add_with_literals(const char *sql, const struct dr_value *param, uint32_t count,
+                              struct dr_str *out)
+{
+    for (const struct dr_value *v = param; v < param + count; v++) {
+        const char *mark = strchr(sql, '?');
+        if (mark == NULL || v->type != DR_V_TEXT) {
+            return false;
+        }
+        dr_str_addf(out, "%.*s'", (int)(mark - sql), sql);
+        const size_t from = out->len;
+        dr_str_addn(out, v->data, v->len);
+        if (strcspn(out->data + from, "'\\?") != v->len) {
+            return false;
+        }
+        dr_str_addc(out, '\'');
+        sql = mark + 1;
+    }
+    dr_str_add(out, sql);
+    return count > 0 && strchr(sql, '?') == NULL;
+}
+
 static enum dr_code ask_one(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
                             uint32_t param_count, dr_sqldb_row_fn row, void *arg,
                             struct dr_err *err)
 {
-    if (param_count != 2 || strstr(sql, name_mark) == NULL) {
-        return dr_sqldb_query(db, sql, param, param_count, row, arg, err);
-    }
     DR_AUTO(str) struct dr_str text = {0};
+    if (param_count != 2 || strstr(sql, name_mark) == NULL) {
+        return dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES &&
+                       add_with_literals(sql, param, param_count, &text)
+                   ? sqldb_query_prepared(db, text.data, row, arg, err)
+                   : dr_sqldb_query(db, sql, param, param_count, row, arg, err);
+    }
     add_named(sql, param, &text);
     const enum dr_code rc = dr_sqldb_query(db, text.data, NULL, 0, row, arg, err);
     if (rc == DR_NOT_FOUND || rc == DR_DENIED) {

@@ -13,4 +13,9 @@ bool sqldb_memory_confirm(struct dr_sqldb *db);
 /* Frees the spare memories that are too old. Any thread. */
 void sqldb_memory_sweep(void);
 
+/* sqldb.c, for PostgreSQL: as dr_sqldb_query, for a read without question marks. The session keeps
+ * its plan, which for a query of the catalog takes longer to make than to run. */
+DR_MUST enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb_row_fn row,
+                                          void *arg, struct dr_err *err);
+
 bool sqldb_spare_is_used(void); /* sqldb_spare.c */

@@ -18,11 +18,16 @@ static struct {
     char *url; /* NULL: the slot is free */
     struct sqldb_spare spare;
 } slots[SPARES_MAX];
-static _Thread_local bool is_used;
+static _Thread_local bool is_used, is_passed;
 
 void dr_sqldb_spare_use(bool is_on)
 {
     is_used = is_on;
+}
+
+void dr_sqldb_spare_pass(bool is_on)
+{
+    is_passed = is_on;
 }
 
 bool sqldb_spare_is_used(void)
@@ -72,9 +77,11 @@ void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_tra
                         strstr(sql, "set_config(") != NULL));
 }
 
-static bool make_like_new(const struct sqldb_spare *spare)
+static bool make_ready(struct sqldb_spare *spare, bool is_idle)
 {
-    if (spare->needs_reset) {
+    if (!is_idle || (spare->needs_reset && !is_passed)) {
+        spare->needs_reset = false;
+        spare->prepared_count = 0;
         return spare->driver->reset != NULL && spare->driver->reset(spare->impl);
     }
     return spare->info.dialect != DR_SQL_SQLITE && !spare->info.is_pooled &&
@@ -85,10 +92,10 @@ bool sqldb_spare_take(const char *url, struct sqldb_spare *out)
 {
     bool is_taken = false;
     (void)pthread_mutex_lock(&mutex);
-    for (size_t i = 0; is_used && !is_taken && i < SPARES_MAX; i++) {
+    for (size_t i = 0; (is_used || is_passed) && !is_taken && i < SPARES_MAX; i++) {
         const struct sqldb_spare *spare = &slots[i].spare;
         is_taken = slots[i].url != NULL && strcmp(slots[i].url, url) == 0 && is_young(spare) &&
-                   spare->driver->is_alive(spare->impl);
+                   (is_passed || !spare->needs_reset) && spare->driver->is_alive(spare->impl);
         if (is_taken) {
             *out = *spare;
             free_slot(i);
@@ -98,10 +105,10 @@ bool sqldb_spare_take(const char *url, struct sqldb_spare *out)
     return is_taken;
 }
 
-bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare)
+bool sqldb_spare_keep(const char *url, struct sqldb_spare *spare, bool is_idle)
 {
     bool is_kept = false;
-    if (!is_used || !is_young(spare) || !make_like_new(spare)) {
+    if ((!is_used && !is_passed) || !is_young(spare) || !make_ready(spare, is_idle)) {
         return false;
     }
     dr_sqldb_spare_close(false);
@@ -110,7 +117,6 @@ bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare)
         if (slots[i].url == NULL) {
             slots[i].url = dr_strdup(url);
             slots[i].spare = *spare;
-            slots[i].spare.needs_reset = false;
             is_kept = true;
         }
     }

@@ -12,17 +12,33 @@ void dr_sqldb_spare_use(bool is_on);
 /* Closes those that are too old to be taken, or all. */
 void dr_sqldb_spare_close(bool takes_all);
 
+/* While this is on, a connection that the thread closes is kept with its session as it is, and one
+ * that it opens may be such a one. A plan's store passes its connection to a worker's in this way.
+ */
+void dr_sqldb_spare_pass(bool is_on);
+
+/* While this is on, the first connection that the thread opens can be borrowed. Only this thread
+ * may close it meanwhile. */
+void dr_sqldb_lend(bool is_on);
+/* As dr_sqldb_open_any, but gives the connection that is lent, if it has that URL and is idle.
+ * Change no setting of the session but the time zone, and give it back with dr_sqldb_close. */
+DR_MUST enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err);
+
 /* ---- for sqldb.c ---- */
+
+enum { SQLDB_PREPARED_MAX = 32 };
 
 struct sqldb_spare {
     const struct dr_sqldb_driver *driver;
     void *impl;
     struct dr_sqldb_info info; /* as the driver gave it */
     dr_mono_ms opened_at;
-    bool needs_reset; /* the session may differ from a new one */
+    bool needs_reset;                      /* the session may differ from a new one */
+    uint64_t prepared[SQLDB_PREPARED_MAX]; /* the hashes of sqldb_query_prepared's statements */
+    uint32_t prepared_count;
 };
 /* Call it for every statement of the connection. */
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction);
 bool sqldb_spare_take(const char *url, struct sqldb_spare *out);
 /* If this returns true, the connection is no longer the caller's. */
-bool sqldb_spare_keep(const char *url, const struct sqldb_spare *spare);
+bool sqldb_spare_keep(const char *url, struct sqldb_spare *spare, bool is_idle);

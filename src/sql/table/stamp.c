@@ -10,6 +10,8 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
+static const char show_create_sql[] = "SHOW CREATE TABLE ?.?";
+
 static enum dr_code ask(struct dr_sqldb *db, const char *sql, const char *schema, const char *name,
                         dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
@@ -58,7 +60,7 @@ enum dr_code dr_sql_table_stamp(struct dr_sqldb *db, const char *schema, const c
     if (dialect == DR_SQL_POSTGRES) {
         return ask(db, postgres_stamp_sql, schema, name, add_to_stamp, out, err);
     }
-    DR_TRY(ask(db, "SHOW CREATE TABLE ?.?", schema, name, add_to_stamp, out, err));
+    DR_TRY(ask(db, show_create_sql, schema, name, add_to_stamp, out, err));
     return *out != 0
                ? ask(db, sql_table_catalog(dialect)->triggers, schema, name, add_to_stamp, out, err)
                : DR_OK;
@@ -124,10 +126,13 @@ enum dr_code dr_sql_table_epoch(struct dr_sqldb *db, const char *schema, const c
                                 uint64_t *out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
+    const bool is_postgres = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES;
     enum dr_code rc =
-        dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES
-            ? ask(db, postgres_definition_sql, schema, name, take_definition, &text, err)
-            : show_create(db, schema, name, take_create, &text, err);
+        is_postgres ? ask(db, postgres_definition_sql, schema, name, take_definition, &text, err)
+                    : ask(db, show_create_sql, schema, name, take_create, &text, err);
+    if (rc == DR_OK && text.len == 0 && !is_postgres) { /* tells "missing" from "forbidden" */
+        rc = show_create(db, schema, name, take_create, &text, err);
+    }
     if (rc == DR_NOT_FOUND || (rc == DR_OK && text.len == 0)) {
         dr_err_clear(err);
         return dr_fail(err, DR_NOT_FOUND, "there is no table %s.%s", schema, name);

@@ -3,6 +3,7 @@
 #include "sql/servers/sql_help.h"
 
 #include "sql/db/sqldb_spare.h"
+#include "sql/table/table.h"
 
 static const char *const session_id[] = {"SELECT CONNECTION_ID()", "SELECT pg_backend_pid()"};
 static struct sql_server server[2]; /* by enum dr_dialect */
@@ -98,12 +99,98 @@ static void an_open_transaction_is_not_handed_on(void **state)
     }
 }
 
+static void a_passed_connection_serves_only_a_thread_that_asks_for_it(void **state)
+{
+    (void)state;
+    for (int d = 0; d < 2; d++) {
+        dr_sqldb_spare_close(true);
+        struct dr_sqldb *db = sql_open(server[d].url);
+        const int64_t id = sql_number(db, session_id[d]);
+        sql_do(db, "CREATE TEMPORARY TABLE a (a int)");
+        dr_sqldb_spare_pass(true);
+        dr_sqldb_close(db);
+        dr_sqldb_spare_pass(false);
+
+        struct dr_sqldb *other = sql_open(server[d].url);
+        assert_int_not_equal(sql_number(other, session_id[d]), id);
+        dr_sqldb_spare_pass(true);
+        db = sql_open(server[d].url);
+        dr_sqldb_spare_pass(false);
+        assert_int_equal(sql_number(db, session_id[d]), id);
+        dr_sqldb_close(db);
+        dr_sqldb_close(other);
+    }
+}
+
+static void a_borrowed_connection_comes_back_idle_and_in_utc(void **state)
+{
+    static const char *const enter[] = {"SET time_zone = '+09:00'", "SET LOCAL TimeZone = 'Japan'"};
+    static const char *const offset[] = {"SELECT TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW())",
+                                         "SELECT extract(timezone FROM now())::int"};
+    (void)state;
+    for (int d = 0; d < 2; d++) {
+        struct dr_sqldb *borrowed = NULL;
+        dr_sqldb_lend(true);
+        struct dr_sqldb *db = sql_open(server[d].url);
+        sql_must(dr_sqldb_borrow(server[d].url, &borrowed, &err), &err);
+        assert_ptr_equal(borrowed, db);
+        sql_must(dr_sqldb_begin(borrowed, &err), &err);
+        sql_do(borrowed, enter[d]);
+        dr_sqldb_close(borrowed);
+        assert_int_equal(sql_number(db, offset[d]), 0);
+
+        sql_must(dr_sqldb_begin(db, &err), &err);
+        sql_must(dr_sqldb_borrow(server[d].url, &borrowed, &err), &err);
+        assert_ptr_not_equal(borrowed, db);
+        dr_sqldb_close(borrowed);
+        dr_sqldb_close(db);
+        dr_sqldb_lend(false);
+    }
+}
+
+static uint64_t read_epoch(struct dr_sqldb *db, const char *table)
+{
+    uint64_t epoch = 0;
+    sql_must(dr_sql_table_epoch(db, "public", table, &epoch, &err), &err);
+    return epoch;
+}
+
+static void a_prepared_query_sees_migrations_and_survives_a_reset(void **state)
+{
+    const char *url = server[DR_SQL_POSTGRES].url;
+    (void)state;
+    dr_sqldb_spare_close(true);
+    struct dr_sqldb *db = sql_open(url);
+    sql_do(db, "CREATE TABLE moving (a int)");
+    sql_do(db, "CREATE TABLE \"it's\" (a int)");
+    const uint64_t before = read_epoch(db, "moving");
+    assert_int_equal(read_epoch(db, "it's"), before);
+    assert_int_equal(sql_number(db, "SELECT count(*) FROM pg_prepared_statements"), 1);
+    sql_do(db, "DROP TABLE moving");
+    sql_do(db, "CREATE TABLE moving (b int)");
+    const uint64_t after = read_epoch(db, "moving");
+    assert_int_not_equal(after, before);
+
+    dr_sqldb_close(db);
+    db = sql_open(url);
+    assert_int_equal(read_epoch(db, "moving"), after);
+    for (char name[] = "A"; name[0] <= 'A' + SQLDB_PREPARED_MAX + 2; name[0]++) {
+        assert_int_equal(dr_sql_table_epoch(db, "public", name, &(uint64_t){0}, &err),
+                         DR_NOT_FOUND);
+    }
+    assert_int_equal(read_epoch(db, "moving"), after);
+    dr_sqldb_close(db);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_connection_that_has_only_read_serves_the_next_part),
         cmocka_unit_test(the_next_part_gets_a_session_like_a_new_one),
         cmocka_unit_test(an_open_transaction_is_not_handed_on),
+        cmocka_unit_test(a_passed_connection_serves_only_a_thread_that_asks_for_it),
+        cmocka_unit_test(a_borrowed_connection_comes_back_idle_and_in_utc),
+        cmocka_unit_test(a_prepared_query_sees_migrations_and_survives_a_reset),
     };
     return cmocka_run_group_tests(tests, start_servers, stop_servers);
 }

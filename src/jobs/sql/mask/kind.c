@@ -2,6 +2,7 @@
 /* The kind "sql.mask": a "sql.purge" whose ranges have masks. Its survey adds "unmasked" to the
  * request, a condition by which the adapters leave out the rows that are masked already. */
 #include "jobs/sql/purge/kind.h"
+#include "sql/db/sqldb_spare.h"
 
 #include <text/jobs/sql/mask/schema.yaml.h>
 
@@ -79,7 +80,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     struct sql_mask *m = r->details;
     struct dr_sqldb *db = NULL;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
-    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
+    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;
     const enum dr_code rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);

@@ -8,6 +8,7 @@
 
 #include "base/url.h"
 #include "jobs/sql/purge/kind.h"
+#include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"
 #include "store/sharded.h"
 
@@ -39,7 +40,7 @@ static enum dr_code visit_one(const struct visit *v, const char *url, const char
 {
     struct dr_sql_purge *p = v->request->details;
     struct dr_sqldb *db = NULL;
-    DR_TRY(dr_sqldb_open_any(url, &db, err));
+    DR_TRY(dr_sqldb_borrow(url, &db, err));
     p->age.schema = shard != NULL ? dr_sqldb_info(db)->schema : v->request->database;
     p->age.table = shard != NULL ? shard : p->table;
     enum dr_code rc = v->where != NULL ? dr_sql_age_find_oldest(db, &p->age, v->where, v->zone, err)

@@ -10,6 +10,7 @@
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
+#include "sql/db/sqldb_spare.h"
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
@@ -103,7 +104,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
     s->asks_extent = c->selected != DR_EXTENT_COUNTED;
-    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
+    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     const enum dr_code rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     dr_sqldb_close(db);
     DR_TRY(rc);

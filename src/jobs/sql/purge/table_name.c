@@ -60,13 +60,15 @@ enum dr_code dr_sql_purge_find_table(const struct dr_request *r, struct dr_store
     const char *dot = dr_sql_purge_is_sharded(r) ? NULL : find_dot(r);
     bool is_literal = true;
     bool is_qualified = false;
-    DR_TRY(dot == NULL ? DR_OK : has_table(r, store, r->target, &is_literal, err));
-    if (!is_literal) {
-        DR_TRY(has_table(r, store, p->table, &is_qualified, err));
-    }
-    if (is_literal) {
+    /* The survey remembers the catalog's answers, and the epoch must be the oldest of them. */
+    const bool is_remembered =
+        r->kind->runner == NULL && !dr_sql_purge_is_sharded(r) && !dr_url_is_file(r->store_url);
+    DR_TRY(dot == NULL && !is_remembered ? DR_OK
+                                         : has_table(r, store, r->target, &is_literal, err));
+    if (dot == NULL || is_literal) {
         return DR_OK;
     }
+    DR_TRY(has_table(r, store, p->table, &is_qualified, err));
     if (!is_qualified) {
         return dr_fail(err, DR_NOT_FOUND,
                        "there is no table %s in %.*s, and none named \"%s\" in %s, or this login "
