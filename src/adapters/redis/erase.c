@@ -156,7 +156,7 @@ static enum dr_code judge_exec(struct redis_erase_run *run, struct redis_node *n
 static enum dr_code erase_when_full(struct redis_erase_run *run, const struct redis_node *n,
                                     struct redis_erase_group g, struct dr_err *err)
 {
-    if (redis_item_is_big(g.item)) {
+    if (g.more->is_big) {
         return redis_erase_big_when_full(run, &g, err);
     }
     DR_TRY(redis_erase_by_script(run, &g, err));
@@ -339,9 +339,8 @@ static enum dr_code erase_one(struct redis_erase_run *run, const struct redis_er
     for (int hop = 0; hop < REDIS_HOPS_MAX; hop++) {
         enum redis_verdict verdict = REDIS_ELSEWHERE;
         enum outcome outcome = OUT_ELSEWHERE;
-        DR_TRY(redis_item_is_big(g->item)
-                   ? redis_erase_look_at_big(run, &to, g->item, &verdict, err)
-                   : look_at_one(run, &to, g->item, &verdict, err));
+        DR_TRY(g->more->is_big ? redis_erase_look_at_big(run, &to, g->item, &verdict, err)
+                               : look_at_one(run, &to, g->item, &verdict, err));
         if (verdict == REDIS_ELSEWHERE) {
             continue;
         }
@@ -479,7 +478,7 @@ static enum dr_code erase_big_keys(struct redis_erase_run *run, struct dr_err *e
     size_t kept = 0;
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < all->count; i++) {
-        if (redis_item_is_big(&all->item[i])) {
+        if (all->more[i].is_big) {
             const struct redis_erase_group one = part_of(all, i, 1);
             rc = erase_big_key(run, &one, err);
         } else {
@@ -496,7 +495,7 @@ static enum dr_code erase_values(struct redis_erase_run *run, struct dr_err *err
     const struct redis_erase_group *all = &run->all;
     bool is_read_here = run->batch->read_mark != 0 && run->batch->read_mark == run->s->mark;
     uint64_t watched = is_read_here ? run->s->watched : 0;
-    bool are_strings = all->item[0].value == NULL || redis_item_is_plain(&all->item[0]);
+    bool are_strings = all->item[0].value == NULL || all->more[0].is_plain;
     if (are_strings && !run->s->lacks_eval) {
         DR_TRY(redis_erase_by_script(run, &run->all, err));
     }
@@ -517,9 +516,8 @@ static enum dr_code erase_mixed(struct redis_erase_run *run, struct dr_err *err)
 {
     enum dr_code rc = DR_OK;
     for (size_t i = 0, some = 0; rc == DR_OK && i < run->all.count; i += some) {
-        const bool is_plain = redis_item_is_plain(&run->all.item[i]);
-        for (some = 1; i + some < run->all.count &&
-                       redis_item_is_plain(&run->all.item[i + some]) == is_plain;) {
+        const bool is_plain = run->all.more[i].is_plain;
+        for (some = 1; i + some < run->all.count && run->all.more[i + some].is_plain == is_plain;) {
             some++;
         }
         struct redis_erase_group left = part_of(&run->all, i, some);

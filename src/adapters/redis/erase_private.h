@@ -12,6 +12,7 @@ struct redis_erase_more {
     struct dr_item trash;   /* where it goes to be shrunk; key NULL: it is erased where it is */
     const char *type;       /* of those that are shrunk */
     struct dr_item logged;  /* the value as the log shows it, in `key` */
+    bool is_plain, is_big;  /* as in struct redis_value; false without a value */
 };
 
 struct redis_erase_group {

@@ -12,7 +12,9 @@
 
 enum { BIG_BYTES = 1024 * 1024, LOGGED_BYTES_MAX = 4096 };
 
-/* A big collection that was archived in pieces gets a name to be renamed to: should we die while it
+/* Notes the form of an archived item.
+ *
+ * A big collection that was archived in pieces gets a name to be renamed to: should we die while it
  * is shrunk, no half of it stays under its own name, where an undo would run into it. A string is
  * freed whole, by the server's background thread. */
 static enum dr_code mark_archived(struct redis_erase_run *run, size_t i, struct dr_err *err)
@@ -20,9 +22,10 @@ static enum dr_code mark_archived(struct redis_erase_run *run, size_t i, struct 
     struct redis_erase_more *more = &run->all.more[i];
     struct redis_value v;
     DR_TRY(redis_value_decode(&run->all.item[i], &v, err));
-    const struct redis_big_type *type = redis_big_type_of(v.type, v.type_bytes);
-    if (!v.is_big || type == NULL || type->kind == REDIS_BIG_STRING ||
-        redis_big_memory(&v) < BIG_BYTES) {
+    more->is_plain = v.is_plain;
+    more->is_big = v.is_big;
+    const struct redis_big_type *type = v.is_big ? redis_big_type_of(v.type, v.type_bytes) : NULL;
+    if (type == NULL || type->kind == REDIS_BIG_STRING || redis_big_memory(&v) < BIG_BYTES) {
         return DR_OK;
     }
     more->type = type->name;
@@ -56,7 +59,8 @@ static enum dr_code handle_big(struct redis_erase_run *run, struct dr_err *err)
 {
     const bool is_archived = run->all.item[0].value != NULL;
     /* Looking for big keys would cost a job on any keys more than UNLINK does. */
-    const bool shrinks = !is_archived && !run->spec->keys.is_general;
+    const bool shrinks =
+        !is_archived && !run->spec->keys.is_general && redis_spec_has_collections(run->spec);
     DR_TRY(shrinks ? shrink_in_place(run, err) : DR_OK);
     for (size_t i = 0; is_archived && i < run->all.count; i++) {
         DR_TRY(mark_archived(run, i, err));
@@ -158,9 +162,6 @@ enum dr_code redis_erase_prepare(struct redis_erase_run *run, struct dr_err *err
         run->has_log = rc == DR_OK;
         DR_TRY(rc);
         DR_TRY(read_logged(run, err));
-    }
-    if (!redis_spec_has_collections(run->spec)) {
-        return DR_OK;
     }
     return handle_big(run, err);
 }

@@ -31,12 +31,21 @@ const char *redis_schema(const struct redis_spec *p)
 
 void redis_value_encode(const struct redis_value *v, struct dr_str *out)
 {
-    const uint32_t count = v->is_plain ? PLAIN_PARTS : v->is_big ? BIG_PARTS : DUMP_PARTS;
-    struct dr_value part[BIG_PARTS] = {
+    const struct dr_value payload = {
+        .type = DR_V_BLOB, .data = v->payload, .len = v->payload_bytes};
+    const struct dr_value expiry = {.type = v->expires_ms < 0 ? DR_V_NULL : DR_V_INT,
+                                    .i = v->expires_ms};
+    dr_str_clear(out);
+    if (v->is_plain) {
+        const struct dr_value form = {.type = DR_V_INT, .i = PLAIN_FORM};
+        dr_values_encode((struct dr_value[]){form, payload, expiry}, PLAIN_PARTS, out);
+        return;
+    }
+    const struct dr_value part[BIG_PARTS] = {
         {.type = DR_V_INT, .i = v->is_big ? BIG_FORM : DUMP_FORM},
         {.type = DR_V_TEXT, .data = v->type, .len = v->type_bytes},
-        {.type = DR_V_BLOB, .data = v->payload, .len = v->payload_bytes},
-        {.type = v->expires_ms < 0 ? DR_V_NULL : DR_V_INT, .i = v->expires_ms},
+        payload,
+        expiry,
         {.type = DR_V_INT, .i = (int64_t)v->big.first_part},
         {.type = DR_V_INT, .i = (int64_t)v->big.part_count},
         {.type = DR_V_INT, .i = (int64_t)v->big.bytes},
@@ -44,11 +53,7 @@ void redis_value_encode(const struct redis_value *v, struct dr_str *out)
         {.type = DR_V_INT, .i = (int64_t)v->big.digest.low},
         {.type = DR_V_INT, .i = (int64_t)v->big.digest.high},
     };
-    dr_str_clear(out);
-    if (v->is_plain) {
-        part[1] = (struct dr_value){.type = DR_V_INT, .i = PLAIN_FORM};
-    }
-    dr_values_encode(part + v->is_plain, count, out);
+    dr_values_encode(part, v->is_big ? BIG_PARTS : DUMP_PARTS, out);
 }
 
 enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *out,
@@ -60,10 +65,10 @@ enum dr_code redis_value_decode(const struct dr_item *item, struct redis_value *
     DR_TRY(dr_values_decode(item->value, item->value_len, part, BIG_PARTS, &count, err));
     if (count == PLAIN_PARTS && part[0].type == DR_V_INT && part[0].i == PLAIN_FORM &&
         part[1].type == DR_V_BLOB && (part[2].type == DR_V_INT || part[2].type == DR_V_NULL)) {
-        *out = (struct redis_value){.is_plain = true,
-                                    .payload = part[1].len > 0 ? part[1].data : "",
-                                    .payload_bytes = part[1].len,
-                                    .expires_ms = part[2].type == DR_V_NULL ? -1 : part[2].i};
+        out->is_plain = true;
+        out->payload = part[1].len > 0 ? part[1].data : "";
+        out->payload_bytes = part[1].len;
+        out->expires_ms = part[2].type == DR_V_NULL ? -1 : part[2].i;
         return DR_OK;
     }
     bool is_big = count == BIG_PARTS;
