@@ -106,14 +106,13 @@ static enum dr_code ask_info(struct redis_node *n, struct dr_err *err)
     return rc;
 }
 
-/* Measures the idle round trip; a refusal takes as long as an answer. */
-static enum dr_code ping(struct redis_node *n, struct dr_err *err)
+enum dr_code redis_node_ping(struct redis_node *n, int64_t *spent_us_out, struct dr_err *err)
 {
     static const char *words[] = {"PING"};
     DR_AUTO(reply) redisReply *reply = NULL;
     const int64_t start = dr_mono_us();
     enum dr_code rc = redis_ask(n, &reply, err, 1, words);
-    n->idle_us = dr_mono_us() - start;
+    *spent_us_out = dr_mono_us() - start;
     if (n->is_proxy && redis_is_error(reply, "")) {
         rc = redis_fail_reply(n, reply, "PING", err);
     }
@@ -135,7 +134,7 @@ static enum dr_code identify(struct redis_store *s, struct redis_node *n, struct
                 continue;
             }
         }
-        return rc == DR_OK ? ping(n, err) : rc;
+        return rc == DR_OK ? redis_node_ping(n, &n->idle_us, err) : rc;
     }
 }
 

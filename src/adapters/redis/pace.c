@@ -2,13 +2,14 @@
 /* Sizes round trips by the server's latency, and finds out whether anybody else would feel them.
  *
  * Redis has one thread: another client waits for as long as the commands that drover sent at once
- * take. That time is the round trip minus an idle one. It is kept near `hold_us`, or near the idle
- * round trip on a slower network, where it then at most doubles what other clients see. */
+ * take. That time is the round trip minus that of a PING. It is kept near `hold_us`, or near the
+ * shortest round trip on a slower network, where it then at most doubles what other clients see. */
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
 
 enum { KEYS_MIN = 16, KEYS_FIRST = 32, KEYS_MAX = 1024, SMOOTHING = 8 };
+enum { PINGS = 5, PACKETS_PER_MEASUREMENT = 100, JITTER_FACTOR_MAX = 2 };
 enum {
     ALONE_HOLD_FACTOR = 20,
     LISTEN_MS = 20,   /* the shortest silence that counts */
@@ -41,6 +42,25 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
     return rc;
 }
 
+/* The median of a few PINGs. Where processes wake up slowly, it exceeds the shortest round trip by
+ * more than `hold_us`, and smaller packets would not change that. */
+static enum dr_code measure_ping(struct redis_node *n, struct dr_err *err)
+{
+    int64_t sorted_us[PINGS];
+    for (int count = 0; count < PINGS; count++) {
+        int64_t spent_us = 0;
+        DR_TRY(redis_node_ping(n, &spent_us, err));
+        int at = count;
+        for (; at > 0 && sorted_us[at - 1] > spent_us; at--) {
+            sorted_us[at] = sorted_us[at - 1];
+        }
+        sorted_us[at] = spent_us;
+    }
+    n->traffic.ping_us = sorted_us[PINGS / 2];
+    n->traffic.packets = 0;
+    return DR_OK;
+}
+
 enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct dr_err *err)
 {
     const dr_mono_ms now = dr_mono_now();
@@ -49,6 +69,9 @@ enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range, struct 
         if (n->c != NULL && !n->lacks_info && n->traffic.is_paced &&
             now - n->traffic.read_at >= LISTEN_MS) {
             DR_TRY(listen_to(s, n, is_new_range, err));
+        }
+        if (n->c != NULL && n->traffic.packets >= PACKETS_PER_MEASUREMENT) {
+            DR_TRY(measure_ping(n, err));
         }
     }
     return DR_OK;
@@ -72,15 +95,29 @@ struct redis_pace *redis_pace_of(struct redis_store *s, const char *command)
     return p;
 }
 
+/* The part of a round trip that counts as the server's work. That includes a little jitter, which
+ * other clients have too. PINGs also wait for those clients, so they excuse only a limited delay:
+ * an overloaded server still gets the smallest packets. */
+static int64_t work_us(const struct redis_node *n, int64_t spent_us, int64_t allowed_us)
+{
+    const int64_t most_us = n->idle_us + JITTER_FACTOR_MAX * allowed_us;
+    const int64_t ping_us = n->traffic.ping_us - allowed_us / 4;
+    const int64_t travel_us = ping_us < n->idle_us ? n->idle_us
+                              : ping_us < most_us  ? ping_us
+                                                   : most_us;
+    return spent_us > travel_us ? spent_us - travel_us : 0;
+}
+
 void redis_pace_note(const struct redis_store *s, struct redis_pace *p, struct redis_node *n,
                      size_t keys, int64_t spent_us)
 {
     const int64_t hold_us =
         (int64_t)s->number[REDIS_HOLD_US] * (n->traffic.is_alone ? ALONE_HOLD_FACTOR : 1);
     n->traffic.is_paced = true;
+    n->traffic.packets++;
     n->idle_us = spent_us < n->idle_us ? spent_us : n->idle_us;
-    const int64_t busy_us = spent_us - n->idle_us;
     const int64_t allowed_us = hold_us > n->idle_us ? hold_us : n->idle_us;
+    const int64_t busy_us = work_us(n, spent_us, allowed_us);
     const size_t most = 2 * p->keys;
     if (keys < p->keys / 2 && busy_us < allowed_us) {
         return; /* a short packet says nothing about a full one */

@@ -112,7 +112,9 @@ struct redis_traffic {
     uint64_t others_bytes; /* by anybody else, as of `read_at` */
     dr_mono_ms read_at;    /* 0: there is no reading to compare with */
     dr_mono_ms shared_until;
-    bool is_paced; /* the handle has worked on this server since `read_at` */
+    int64_t ping_us;  /* the usual round trip of a PING; 0: not measured */
+    uint64_t packets; /* since it was measured */
+    bool is_paced;    /* the handle has worked on this server since `read_at` */
     bool is_alone;
 };
 
@@ -249,6 +251,9 @@ void redis_node_destroy(struct redis_node *n);
 /* Only the socket, with TLS if the URL asks for it, and AUTH unless `password` is NULL. */
 DR_MUST enum dr_code redis_node_open(struct redis_store *s, struct redis_node *n, const char *user,
                                      const char *password, struct dr_err *err);
+/* Times a PING; a refusal takes as long as an answer. */
+DR_MUST enum dr_code redis_node_ping(struct redis_node *n, int64_t *spent_us_out,
+                                     struct dr_err *err);
 /* Connected, permitted and answering. A replica is fine here. */
 DR_MUST enum dr_code redis_node_connect(struct redis_store *s, struct redis_node *n,
                                         struct dr_err *err);
@@ -300,7 +305,8 @@ DR_MUST enum dr_code redis_sentinel_locate(struct redis_store *s, struct dr_err 
 DR_MUST enum dr_code redis_sentinel_confirm(struct redis_store *s, struct dr_err *err);
 
 /* ---- pace.c ---- */
-/* Call between batches. Asks the servers in use whether other clients have sent anything. */
+/* Call between batches. Asks the servers in use whether other clients have sent anything, and
+ * measures their usual round trip. */
 DR_MUST enum dr_code redis_pace_listen(struct redis_store *s, bool is_new_range,
                                        struct dr_err *err);
 /* Whether the next packet may be sent before the last one is answered. */

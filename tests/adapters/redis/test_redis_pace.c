@@ -24,15 +24,23 @@ static int close_all(void **state)
     return stop_servers(state);
 }
 
-/* The size that the pace settles on if each key takes the server `key_us`. */
-static size_t settle(struct redis_node *n, int64_t idle_us, int64_t key_us)
+/* The size that the pace settles on if each key takes the server `key_us`, and a round trip usually
+ * takes `jitter_us` longer than the shortest one. */
+static size_t settle_with_jitter(struct redis_node *n, int64_t idle_us, int64_t jitter_us,
+                                 int64_t key_us)
 {
     struct redis_pace *p = redis_pace_of(handle, "MGET");
     n->idle_us = idle_us;
+    n->traffic.ping_us = idle_us + jitter_us;
     for (int i = 0; i < 200; i++) {
-        redis_pace_note(handle, p, n, p->keys, idle_us + key_us * (int64_t)p->keys);
+        redis_pace_note(handle, p, n, p->keys, idle_us + jitter_us + key_us * (int64_t)p->keys);
     }
     return p->keys;
+}
+
+static size_t settle(struct redis_node *n, int64_t idle_us, int64_t key_us)
+{
+    return settle_with_jitter(n, idle_us, 0, key_us);
 }
 
 static bool has_listened(void *arg)
@@ -63,6 +71,35 @@ static void a_round_trip_holds_the_server_for_the_allowed_time(void **state)
     assert_in_range(settle(n, 50, 4), 20, 30);
     assert_in_range(settle(n, 800, 4), 190, 205); /* a slow network hides more */
     assert_int_equal(settle(n, 50, 1000), 16);
+}
+
+static void jitter_does_not_shrink_packets_but_overload_does(void **state)
+{
+    (void)state;
+    struct redis_node *n = connect_to(start_server(NULL), "?hold_us=100");
+    assert_in_range(settle_with_jitter(n, 50, 150, 1), 65, 80);
+    assert_in_range(settle_with_jitter(n, 50, 1000, 1), 16, 20);
+}
+
+static void the_usual_round_trip_is_measured_after_many_packets(void **state)
+{
+    (void)state;
+    struct server *v = start_server(NULL);
+    struct redis_node *n = connect_to(v, "");
+    tell(v, "CONFIG RESETSTAT");
+    for (int batches = 0; batches < 3; batches++) {
+        for (int i = 0; i < 60; i++) {
+            redis_pace_note(handle, redis_pace_of(handle, "MGET"), n, 32, 100);
+        }
+        must(redis_pace_listen(handle, false, &err));
+    }
+    assert_has(text_of(v, "INFO commandstats"), "cmdstat_ping:calls=5,");
+    assert_true(n->traffic.ping_us > 0);
+
+    tell(v, "ACL SETUSER default -ping");
+    (void)settle(n, 50, 1);
+    must(redis_pace_listen(handle, false, &err));
+    assert_int_equal(n->traffic.packets, 0);
 }
 
 static void another_client_ends_the_fast_pace_for_a_while(void **state)
@@ -162,6 +199,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(a_round_trip_holds_the_server_for_the_allowed_time),
+        T(jitter_does_not_shrink_packets_but_overload_does),
+        T(the_usual_round_trip_is_measured_after_many_packets),
         T(another_client_ends_the_fast_pace_for_a_while),
         T(a_server_that_hides_its_traffic_counts_as_shared),
         T(a_client_is_noticed_between_short_steps),
