@@ -4,7 +4,8 @@
 
 #include "store/handle.h"
 
-enum { ARENA_BYTES = 256 * 1024, LOG_ENTRIES_MAX = 100000, LATE_ROWS_FACTOR = 2 };
+enum { ARENA_BYTES = 256 * 1024, TASK_ARENA_BYTES = 4096 };
+enum { LOG_ENTRIES_MAX = 100000, LATE_ROWS_FACTOR = 2 };
 
 static const struct dr_shard_layout_ops *ops_of(const struct dr_shard_layout *layout)
 {
@@ -100,12 +101,36 @@ static const struct dr_shard_place *place_of(const struct dr_shard_layout *layou
     return &layout->shard[shard].place[copy < layout->shard[shard].count ? copy : 0];
 }
 
-static enum dr_code sum_layout(struct comparison *c, const struct dr_shard_layout *layout,
-                               uint32_t copy, struct dr_shard_sum *out, struct dr_err *err)
+void dr_shard_sum_add(struct dr_shard_sum *total, struct dr_shard_sum part)
 {
-    *out = (struct dr_shard_sum){0};
-    for (uint32_t s = 0; s < layout->shard_count; s++) {
-        DR_TRY(ops_of(layout)->sum(place_of(layout, s, copy), &c->span, out, err));
+    total->rows += part.rows;
+    total->hash = part.is_xor ? total->hash ^ part.hash : total->hash + part.hash;
+    total->is_xor = part.is_xor;
+}
+
+static enum dr_code sum_table(void *arg, struct dr_shard_task *task, struct dr_err *err)
+{
+    const struct comparison *c = arg;
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(TASK_ARENA_BYTES);
+    struct dr_shard_span span = c->span;
+    span.arena = a;
+    return ops_of(c->from)->sum(task->place, &span, &task->sum, err);
+}
+
+/* Sums up one copy of `to`, and with the first one also `from`. */
+static enum dr_code sum_layouts(struct comparison *c, struct dr_shard_sum *wanted,
+                                struct dr_shard_sum *have, struct dr_err *err)
+{
+    const uint32_t sources = c->copy == 0 ? c->from->shard_count : 0;
+    const uint32_t count = sources + c->to->shard_count;
+    struct dr_shard_task *task = dr_arena_alloc(c->span.arena, count * sizeof *task);
+    for (uint32_t i = 0; i < count; i++) {
+        task[i] = (struct dr_shard_task){
+            .place = i < sources ? place_of(c->from, i, 0) : place_of(c->to, i - sources, c->copy)};
+    }
+    DR_TRY(dr_shard_run_tasks(task, count, sum_table, c, err));
+    for (uint32_t i = 0; i < count; i++) {
+        dr_shard_sum_add(i < sources ? wanted : have, task[i].sum);
     }
     return DR_OK;
 }
@@ -136,23 +161,22 @@ static uint32_t most_copies(const struct dr_shard_layout *layout)
 static enum dr_code compare_span(struct comparison *c, struct dr_shard_compared *out,
                                  struct dr_err *err)
 {
-    struct dr_shard_sum wanted;
-    enum dr_code rc = sum_layout(c, c->from, 0, &wanted, err);
-    out->rows = wanted.rows;
-    c->rows_max = wanted.rows * LATE_ROWS_FACTOR + LOG_ENTRIES_MAX;
-    for (c->copy = 0; rc == DR_OK && c->copy < most_copies(c->to); c->copy++) {
-        struct dr_shard_sum have;
-        rc = sum_layout(c, c->to, c->copy, &have, err);
-        if (rc == DR_OK && (have.rows != wanted.rows || have.hash != wanted.hash)) {
+    struct dr_shard_sum wanted = {0};
+    for (c->copy = 0; c->copy < most_copies(c->to); c->copy++) {
+        struct dr_shard_sum have = {0};
+        DR_TRY(sum_layouts(c, &wanted, &have, err));
+        out->rows = wanted.rows;
+        c->rows_max = wanted.rows * LATE_ROWS_FACTOR + LOG_ENTRIES_MAX;
+        if (have.rows != wanted.rows || have.hash != wanted.hash) {
             out->is_different = true;
-            rc = dr_shard_rows_are_late(list_side, c, 1, c->rows_max, c->span.arena,
-                                        &out->is_logged, err);
+            DR_TRY(dr_shard_rows_are_late(list_side, c, 1, c->rows_max, c->span.arena,
+                                          &out->is_logged, err));
         }
         if (out->is_different && !out->is_logged) {
             break;
         }
     }
-    return rc;
+    return DR_OK;
 }
 
 static void name_span(const struct comparison *c, struct dr_shard_compared *out)

@@ -53,6 +53,30 @@ DR_MUST enum dr_code dr_shard_compare_layouts(const struct dr_shard_layout *from
                                               struct dr_cursor *cursor,
                                               struct dr_shard_compared *out, struct dr_err *err);
 
+struct dr_shard_sum {
+    uint64_t rows, hash;
+    bool is_xor; /* the hashes of rows are combined by XOR, and not added */
+};
+void dr_shard_sum_add(struct dr_shard_sum *total, struct dr_shard_sum part);
+
+/* --- several stores at once --- */
+
+struct dr_shard_task {
+    const struct dr_shard_place *place;
+    uint32_t shard;
+    uint32_t lane;           /* set by dr_shard_run_tasks */
+    struct dr_shard_sum sum; /* for the work's result */
+};
+/* Runs on any thread. It may use only its task's store, and may only read `arg`. */
+typedef enum dr_code dr_shard_work(void *arg, struct dr_shard_task *task, struct dr_err *err);
+/* One task for every copy of every shard, in the arena. */
+struct dr_shard_task *dr_shard_list_tasks(const struct dr_shard_layout *layout, struct dr_arena *a,
+                                          size_t *count_out);
+/* Runs the tasks of each store in order, up to a failure, and waits for all stores. Returns the
+ * failure of the earliest task. */
+DR_MUST enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count,
+                                        dr_shard_work *work, void *arg, struct dr_err *err);
+
 /* --- for adapters --- */
 
 /* The keys in (after, upto]. An empty cursor is an open end. */
@@ -62,17 +86,14 @@ struct dr_shard_span {
     void *shape; /* the adapter may keep the tables' columns here, in the arena */
 };
 
-struct dr_shard_sum {
-    uint64_t rows, hash;
-};
-
 struct dr_shard_layout_ops {
     enum dr_code (*spread)(struct dr_shard_spread *x, struct dr_cursor *cursor, struct dr_err *err);
     enum dr_code (*spread_log)(struct dr_shard_spread *x, struct dr_err *err);
     /* Lowers span->upto until the table has at most `rows_max` rows in the span. */
     enum dr_code (*narrow)(const struct dr_shard_place *p, struct dr_shard_span *span,
                            uint64_t rows_max, struct dr_err *err);
-    /* Adds the table's rows in the span to *sum. */
+    /* Adds the table's rows in the span to *sum. Runs on any thread, after `narrow`, on a copy of
+     * the span that has its own arena. */
     enum dr_code (*sum)(const struct dr_shard_place *p, struct dr_shard_span *span,
                         struct dr_shard_sum *sum, struct dr_err *err);
     /* Adds at most `rows_max` keys in the span to *rows: of the table, or of its log. */

@@ -269,19 +269,31 @@ enum dr_code dr_shard_compare(struct dr_store *source, struct dr_store *const *t
     return wrap_shard(source, id, "compare", rc, err);
 }
 
-enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
-                            struct dr_shard_facts *out, struct dr_err *err)
+static enum dr_code read_facts(struct dr_store *s, const struct dr_shard_id *id, bool skips_size,
+                               struct dr_shard_facts *out, struct dr_err *err)
 {
-    *out = (struct dr_shard_facts){0};
+    *out = (struct dr_shard_facts){.skips_size = skips_size};
     DR_TRY(dr_shard_check_id(s, id, err));
     enum dr_code rc = s->ops->shard->facts(s->impl, id, out, err);
     /* Another step may drop or rename a table after it was found and before it is counted. */
     for (int looks = 1; rc == DR_NOT_FOUND && looks < LOOKS_MAX; looks++) {
-        *out = (struct dr_shard_facts){0};
+        *out = (struct dr_shard_facts){.skips_size = skips_size};
         dr_err_clear(err);
         rc = s->ops->shard->facts(s->impl, id, out, err);
     }
     return wrap_shard(s, id, "look at", rc, err);
+}
+
+enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
+                            struct dr_shard_facts *out, struct dr_err *err)
+{
+    return read_facts(s, id, false, out, err);
+}
+
+enum dr_code dr_shard_state(struct dr_store *s, const struct dr_shard_id *id,
+                            struct dr_shard_facts *out, struct dr_err *err)
+{
+    return read_facts(s, id, true, out, err);
 }
 
 enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a, struct dr_shard_record **out,

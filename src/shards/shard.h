@@ -72,6 +72,7 @@ struct dr_shard_facts {
     uint64_t rows;     /* exact up to 1,000,000, else the server's estimate */
     uint64_t bytes;    /* 0: unknown */
     uint64_t log_rows; /* captured and not yet followed; 0 without capture */
+    bool skips_size;   /* tells the adapter that `rows` and `bytes` are not wanted */
 };
 
 /* What compare found in one range. */
@@ -196,6 +197,9 @@ DR_MUST enum dr_code dr_shard_compare(struct dr_store *source, struct dr_store *
                                       const struct dr_budget *budget, struct dr_cursor *cursor,
                                       struct dr_shard_compared *out, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
+                                    struct dr_shard_facts *out, struct dr_err *err);
+/* The same without `rows` and `bytes`, so that the table is not read. */
+DR_MUST enum dr_code dr_shard_state(struct dr_store *s, const struct dr_shard_id *id,
                                     struct dr_shard_facts *out, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a,
                                       struct dr_shard_record **out, uint32_t *count_out,

@@ -65,10 +65,14 @@ enum dr_code shard_narrow_range(struct dr_sql_script *x, const struct sql_shard_
     for (uint32_t i = 0; i < t->key_count; i++) {
         dr_str_addf(&x->text, "%s%s AS drover_k%u", i > 0 ? ", " : "", t->key[i]->key_text, i);
     }
+    if (x->is_pg) { /* it would make the text of every row that it skips */
+        dr_str_addf(&x->text, " FROM (SELECT %s", t->keys);
+    }
     dr_str_addf(&x->text, " FROM %s%s%s", x->syntax->only, t->quoted, x->syntax->force_primary);
     sql_shard_add_range(x, t, range);
-    const struct dr_sql_rows last = dr_sql_query(x, " ORDER BY %s LIMIT 1 OFFSET %llu", t->keys,
-                                                 (unsigned long long)(rows_max - 1));
+    const struct dr_sql_rows last =
+        dr_sql_query(x, " ORDER BY %s LIMIT 1 OFFSET %llu%s", t->keys,
+                     (unsigned long long)(rows_max - 1), x->is_pg ? ") drover_last" : "");
     for (uint32_t i = 0; last.count > 0 && i < t->key_count; i++) {
         range->upto[i] = dr_sql_cell(&last, 0, i);
         range->has_upto = true;

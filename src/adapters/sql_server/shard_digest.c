@@ -61,9 +61,9 @@ enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_tab
     sql_shard_add_range(x, t, range);
     const struct dr_sql_rows rows = dr_sql_send_rows(x);
     for (size_t i = 0; i < rows.count; i++) {
-        const uint64_t hash = sql_shard_hash_of(&rows.at[i][1].value);
-        sum->rows += (uint64_t)rows.at[i][0].number;
-        sum->hash = x->is_pg ? sum->hash + hash : sum->hash ^ hash;
+        dr_shard_sum_add(sum, (struct dr_shard_sum){.rows = (uint64_t)rows.at[i][0].number,
+                                                    .hash = sql_shard_hash_of(&rows.at[i][1].value),
+                                                    .is_xor = !x->is_pg});
     }
     return x->rc;
 }

@@ -472,6 +472,8 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
         out->is_captured =
             sql_shard_find_triggers(&x, id->name, SQL_SHARD_CAPTURE) == SQL_SHARD_ALL &&
             log.exists && log.is_ours;
+    }
+    if (shard.exists && shard.is_ours && !out->skips_size) {
         count_rows(&x, &shard, out);
     }
     if (log.exists && log.is_ours) {

@@ -26,6 +26,7 @@ static enum dr_code open_view(const struct dr_shard_place *p, struct dr_shard_sp
     const char *quoted = sql_shard_place(&v->sql, "", p->id.name);
     v->table = *(const struct sql_shard_table *)span->shape;
     v->table.quoted = quoted;
+    v->table.arena = span->arena;
     DR_TRY(
         sql_shard_cursor_read(&span->after, &v->table, v->range.after, &v->range.has_after, err));
     return sql_shard_cursor_read(&span->upto, &v->table, v->range.upto, &v->range.has_upto, err);

@@ -10,6 +10,7 @@
 #include "base/fault.h"
 
 enum { ARENA_BYTES = 64 * 1024, BATCH_BYTES_MAX = 16 << 20, ENTRIES_MAX = 20000, LOCK_WAIT_S = 10 };
+enum { PLACE_ARENA_BYTES = 4096 };
 
 struct batch {
     struct dr_shard_spread *x;
@@ -155,12 +156,12 @@ static enum dr_code read_logged(struct batch *b, uint64_t entries, struct dr_err
 /* ---- writing ---- */
 
 /* PostgreSQL logs a TRUNCATE. It removes the rows that came from this source. */
-static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard_place *p,
-                                    struct dr_err *err)
+static enum dr_code repeat_truncate(const struct dr_shard_spread *spread,
+                                    const struct sql_shard_move *m, struct dr_err *err)
 {
-    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(&b->m, p->impl, err);
-    const char *filter = shard_route_filter(b->x, &b->m);
-    const char *place = sql_shard_place(&x, "", p->id.name);
+    DR_AUTO(script) struct dr_sql_script x = sql_shard_script(m, m->target[0], err);
+    const char *filter = shard_route_filter(spread, m);
+    const char *place = sql_shard_place(&x, "", m->id->name);
     if (filter == NULL) {
         return dr_fail(
             err, DR_CONFLICT,
@@ -169,42 +170,66 @@ static enum dr_code repeat_truncate(const struct batch *b, const struct dr_shard
     return dr_sql_exec(&x, "DELETE FROM %s WHERE %s", place, filter);
 }
 
-static enum dr_code write_place(struct batch *b, uint32_t shard, const struct dr_shard_place *p,
-                                struct dr_err *err)
+static bool is_reached(const struct batch *b, uint32_t shard)
 {
-    struct sql_store *to = p->impl;
-    struct sql_shard_move m = b->m;
-    const bool is_reached =
-        b->x->from->shard_count != b->x->to->shard_count || shard == b->x->shard;
-    if (b->taken.is_truncated && is_reached) {
-        DR_TRY(repeat_truncate(b, p, err));
-    }
-    m.id = &p->id;
-    m.target[m.target_count++] = to;
-    if (b->keys.count > 0) {
-        DR_TRY(shard_deliver_keys(&m, to, b->keys.first[shard], err));
-    }
-    if (b->rows.count > 0 && b->rows.first[shard] != NULL) {
-        DR_TRY(
-            shard_deliver_rows(&m, to, &b->rows, shard, b->is_second_try && b->may_displace, err));
-    }
-    /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
-    if (to->is_pg && is_reached && b->x->to->route != NULL && !b->range.has_upto) {
-        DR_TRY(sql_shard_sync_numbers(&m, err));
-    }
-    return DR_OK;
+    return b->x->from->shard_count != b->x->to->shard_count || shard == b->x->shard;
 }
 
+static struct sql_shard_move move_to(const struct batch *b, const struct dr_shard_place *p)
+{
+    struct sql_shard_move m = b->m;
+    m.id = &p->id;
+    m.target[m.target_count++] = p->impl;
+    return m;
+}
+
+static enum dr_code deliver(const struct batch *b, struct sql_shard_move *m, uint32_t shard,
+                            struct dr_err *err)
+{
+    if (b->taken.is_truncated && is_reached(b, shard)) {
+        DR_TRY(repeat_truncate(b->x, m, err));
+    }
+    if (b->keys.count > 0) {
+        DR_TRY(shard_deliver_keys(m, m->target[0], b->keys.first[shard], err));
+    }
+    return b->rows.count > 0 && b->rows.first[shard] != NULL
+               ? shard_deliver_rows(m, m->target[0], &b->rows, shard,
+                                    b->is_second_try && b->may_displace, err)
+               : DR_OK;
+}
+
+static enum dr_code wrap_target(const struct dr_shard_task *task, enum dr_code rc,
+                                struct dr_err *err)
+{
+    if (rc != DR_OK) {
+        dr_wrap(err, "target %s", task->place->id.name);
+    }
+    return rc;
+}
+
+static enum dr_code write_place(void *arg, struct dr_shard_task *task, struct dr_err *err)
+{
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(PLACE_ARENA_BYTES);
+    struct sql_shard_move m = move_to(arg, task->place);
+    m.arena = m.table.arena = a;
+    return wrap_target(task, deliver(arg, &m, task->shard, err), err);
+}
+
+/* The steps of several sources write to the targets in one order. Otherwise two could wait for each
+ * other on different nodes, which no server would notice. */
 static enum dr_code write_all(struct batch *b, struct dr_err *err)
 {
-    const struct dr_shard_layout *to = b->x->to;
-    for (uint32_t s = 0; s < to->shard_count; s++) {
-        for (uint32_t i = 0; i < to->shard[s].count; i++) {
-            const enum dr_code rc = write_place(b, s, &to->shard[s].place[i], err);
-            if (rc != DR_OK) {
-                dr_wrap(err, "target %s", to->shard[s].place[i].id.name);
-                return rc;
-            }
+    size_t count = 0;
+    struct dr_shard_task *task = dr_shard_list_tasks(b->x->to, b->m.arena, &count);
+    const bool is_alone = b->x->from->shard_count == 1;
+    /* A front gives out the numbers itself, and MariaDB's counters follow the rows. */
+    const bool has_numbers = b->m.source->is_pg && b->x->to->route != NULL && !b->range.has_upto;
+    DR_TRY(is_alone ? dr_shard_run_tasks(task, count, write_place, b, err) : DR_OK);
+    for (size_t i = 0; i < count; i++) {
+        DR_TRY(is_alone ? DR_OK : write_place(b, &task[i], err));
+        if (has_numbers && is_reached(b, task[i].shard)) {
+            struct sql_shard_move m = move_to(b, task[i].place);
+            DR_TRY(wrap_target(&task[i], sql_shard_sync_numbers(&m, err), err));
         }
     }
     for (uint32_t i = 0; i < b->node_count; i++) {

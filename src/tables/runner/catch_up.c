@@ -29,7 +29,7 @@ enum dr_code fleet_catch_up(struct fleet *f, const struct dr_shard_id *id, const
     struct dr_shard_facts facts = {0};
     dr_mono_ms until = dr_mono_now() + TRY_MS;
     DR_TRY(fleet_open_node(f, id->table, source_node, &source, err));
-    DR_TRY(fleet_note(f, source_node, dr_shard_facts(source, id, &facts, err)));
+    DR_TRY(fleet_note(f, source_node, dr_shard_state(source, id, &facts, err)));
     for (uint32_t i = 0; i < idle->count; i++) {
         DR_TRY(fleet_open_node(f, id->table, idle->name[i], &target[i], err));
     }

@@ -123,7 +123,6 @@ enum table_layout_action {
     TABLE_LAYOUT_UNCAPTURE,
     TABLE_LAYOUT_HOLD,
     TABLE_LAYOUT_UNHOLD,
-    TABLE_LAYOUT_ANALYZE,
     TABLE_LAYOUT_CHECK_GONE, /* DR_EXISTS if a table is there, held or not */
     TABLE_LAYOUT_CHECK_LOG,  /* DR_CONFLICT unless changes are being logged */
     TABLE_LAYOUT_ARM,        /* lets writers through; see dr_shard_ops.arm_fence */

@@ -253,6 +253,22 @@ static enum dr_code verify_range(const struct transfer *t, const struct dr_budge
     return fail_different(t, &seen, err);
 }
 
+static enum dr_code analyze_table(void *arg, struct dr_shard_task *task, struct dr_err *err)
+{
+    struct dr_shard_id id = task->place->id;
+    id.lock_ms = id.lock_ms == 0 ? DR_SHARD_FENCE_WAIT_MS : id.lock_ms;
+    return dr_shard_analyze(task->place->store, &id, err);
+}
+
+static enum dr_code catch_up_and_analyze(const struct transfer *t, const struct dr_budget *budget,
+                                         bool *is_done_out, struct dr_err *err)
+{
+    size_t count = 0;
+    struct dr_shard_task *task = dr_shard_list_tasks(&t->to, t->arena, &count);
+    DR_TRY(catch_up(t, dr_mono_now() + (dr_mono_ms)budget->ms_max, is_done_out, err));
+    return *is_done_out ? dr_shard_run_tasks(task, count, analyze_table, NULL, err) : DR_OK;
+}
+
 enum dr_code table_layout_batch(struct fleet *f, const struct dr_table_command *c,
                                 const struct dr_budget *budget, struct dr_cursor *cursor,
                                 struct dr_step_report *out, struct dr_err *err)
@@ -268,14 +284,11 @@ enum dr_code table_layout_batch(struct fleet *f, const struct dr_table_command *
         out->bytes = x.bytes;
         out->is_done = x.is_end;
     } else if (rc == DR_OK && c->verb == DR_TC_SPREAD_LOG) {
-        rc = catch_up(&t, dr_mono_now() + (dr_mono_ms)budget->ms_max, &out->is_done, err);
+        rc = catch_up_and_analyze(&t, budget, &out->is_done, err);
     } else if (rc == DR_OK) {
         rc = verify_range(&t, budget, cursor, out, err);
     }
-    if (close_transfer(&t, rc) == DR_OK && c->verb == DR_TC_SPREAD_LOG && out->is_done) {
-        rc = table_layout_each(f, &c->shard, c->to_layout, TABLE_LAYOUT_ANALYZE, 0, err);
-    }
-    return rc;
+    return close_transfer(&t, rc);
 }
 
 enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, const json_t *from,
@@ -303,7 +316,7 @@ enum dr_code table_layout_fill(struct fleet *f, const struct dr_shard_id *id, co
 static enum dr_code check_log(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    DR_TRY(dr_shard_facts(s, id, &facts, err));
+    DR_TRY(dr_shard_state(s, id, &facts, err));
     return facts.is_captured ? DR_OK
                              : dr_fail(err, DR_CONFLICT,
                                        "the log or the triggers of %s are gone, so "
@@ -314,7 +327,7 @@ static enum dr_code check_log(struct dr_store *s, const struct dr_shard_id *id, 
 static enum dr_code check_gone(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    DR_TRY(dr_shard_facts(s, id, &facts, err));
+    DR_TRY(dr_shard_state(s, id, &facts, err));
     return facts.exists || facts.is_held ? dr_fail(err, DR_EXISTS, "%s is there", id->name) : DR_OK;
 }
 
@@ -337,11 +350,9 @@ static enum dr_code act(struct dr_store *s, const struct dr_shard_id *id,
     case TABLE_LAYOUT_CHECK_LOG:
         return check_log(s, id, err);
     case TABLE_LAYOUT_CHECK_GONE:
-        return check_gone(s, id, err);
-    case TABLE_LAYOUT_ANALYZE:
         break;
     }
-    return dr_shard_analyze(s, id, err);
+    return check_gone(s, id, err);
 }
 
 static enum dr_code act_on_node(struct fleet *f, struct dr_shard_id id, const char *node,

@@ -45,7 +45,7 @@ enum dr_code fleet_is_in_use(struct dr_store *s, const struct dr_table_command *
     if (is_new || is_dropping(record, c)) {
         return DR_OK;
     }
-    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    DR_TRY(dr_shard_state(s, &c->shard, &facts, err));
     return facts.exists && facts.is_owned ? dr_identity_is_holder(record, s, &c->shard, out, err)
                                           : DR_OK;
 }
@@ -93,7 +93,7 @@ static enum dr_code close_log(struct fleet *f, const struct dr_table_command *c,
 {
     struct dr_store *s = NULL;
     DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
-    DR_TRY(dr_shard_facts(s, &c->shard, facts, err));
+    DR_TRY(dr_shard_state(s, &c->shard, facts, err));
     if (facts->is_captured || facts->log_rows > 0) {
         DR_TRY(dr_shard_capture(s, &c->shard, false, err));
     }
@@ -139,7 +139,7 @@ static enum dr_code drop_all(struct dr_store *s, const struct dr_table_command *
 {
     struct dr_shard_facts facts = {0};
     bool is_in_use = false;
-    enum dr_code rc = dr_shard_facts(s, &c->shard, &facts, err);
+    enum dr_code rc = dr_shard_state(s, &c->shard, &facts, err);
     bool has_copy = rc == DR_OK && facts.exists && facts.is_owned;
     if (has_copy && !is_dropping(record, c)) {
         rc = dr_identity_is_holder(record, s, &c->shard, &is_in_use, err);
@@ -198,7 +198,7 @@ static enum dr_code reopen(struct dr_store *s, const struct dr_table_command *c,
                            const json_t *record, struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    DR_TRY(dr_shard_state(s, &c->shard, &facts, err));
     if (facts.is_held && !facts.exists && !is_dropping(record, c)) {
         DR_TRY(dr_shard_hold(s, &c->shard, false, err));
     }

@@ -35,7 +35,7 @@ static enum dr_code drop_ours(struct dr_store *s, const struct dr_table_command 
                               struct dr_err *err)
 {
     struct dr_shard_facts facts;
-    DR_TRY(dr_shard_facts(s, &c->shard, &facts, err));
+    DR_TRY(dr_shard_state(s, &c->shard, &facts, err));
     if (facts.exists && !facts.is_owned) {
         return DR_OK;
     }
