@@ -4,7 +4,7 @@
  *
  * PostgreSQL 14 and later is read in the order of its pages. The rows are unchanged if as many are
  * left as were read, and all are older than the first batch. Other servers are read along the key,
- * or else with OFFSET, and are read once more to compare a digest. */
+ * or else with OFFSET, and are scanned once more to compare a digest. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +20,6 @@ enum {
     KEY_PARTS_MAX = 32,
     KEYLESS_ROWS_MAX = 50 * 1000 * 1000,   /* each takes 8 bytes while its twins are counted */
     TRANSACTIONS_MAX = 1000 * 1000 * 1000, /* so many later, a row's age would be misread */
-    COMPARED_ROWS = 50000,
 };
 
 /* The values of a cursor. The last key that was read follows them. */
@@ -29,7 +28,7 @@ enum field { ROWS, DIGEST, FILES, HORIZON, SOURCE, AT, END, WIDTH, FIELDS };
 struct reading {
     struct dr_partition *p;
     const struct dr_budget *budget;
-    struct dr_batch *batch; /* NULL: the rows are only summed up */
+    struct dr_batch *batch;
     uint64_t field[FIELDS];
     struct dr_str last_key, key, row;
     uint32_t key_count; /* 0: the whole row is the key */
@@ -190,9 +189,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     r->rows++;
     r->bytes += r->key.len + r->row.len;
     r->digest += r->is_by_page ? 0 : hash_bytes(r->row.data, r->row.len);
-    return r->batch == NULL
-               ? DR_OK
-               : dr_batch_add(r->batch, r->key.data, r->key.len, r->row.data, r->row.len, err);
+    return dr_batch_add(r->batch, r->key.data, r->key.len, r->row.data, r->row.len, err);
 }
 
 static void select_rows(struct dr_partition *p, const char *from, const struct reading *next,
@@ -417,11 +414,20 @@ static bool has_same_pages(struct dr_partition *p, const uint64_t *read)
            partition_number(&counted, 0) == read[ROWS] && (read[HORIZON] == 0 || is_old);
 }
 
+static enum dr_code sum_row(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
+{
+    struct reading *r = arg;
+    dr_str_clear(&r->row);
+    dr_values_encode(v, count, &r->row);
+    r->rows++;
+    r->digest += hash_bytes(r->row.data, r->row.len);
+    return DR_OK;
+}
+
 bool partition_is_same(struct dr_partition *p, const struct dr_cursor *cursor, uint64_t rows)
 {
-    static const struct dr_budget budget = {.items_max = COMPARED_ROWS, .bytes_max = UINT64_MAX};
     struct reading read = {.p = p};
-    struct reading again = {.p = p, .budget = &budget};
+    struct reading again = {.p = p};
     /* A column may have been added while the rows were read. */
     const char *schema_text = p->schema_text;
     dr_sql_table_destroy(p->table);
@@ -438,10 +444,11 @@ bool partition_is_same(struct dr_partition *p, const struct dr_cursor *cursor, u
     if (is_same && again.is_by_page) {
         is_same = has_same_pages(p, read.field);
     } else if (is_same) {
-        while (read_some(&again)) {
+        const char *from; /* a plain scan also finds the rows that the batches have skipped */
+        for (size_t i = 0; (from = p->dialect->source(p, i)) != NULL; i++) {
+            select_rows(p, from, NULL, sum_row, &again);
         }
-        is_same = again.field[ROWS] == rows && again.field[DIGEST] == read.field[DIGEST] &&
-                  partition_count(p, NULL) == rows;
+        is_same = again.rows == rows && again.digest == read.field[DIGEST];
     }
     end_reading(&read);
     end_reading(&again);
