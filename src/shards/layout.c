@@ -135,6 +135,36 @@ static enum dr_code sum_layouts(struct comparison *c, struct dr_shard_sum *wante
     return DR_OK;
 }
 
+static bool is_same_sum(struct dr_shard_sum a, struct dr_shard_sum b)
+{
+    return a.rows == b.rows && a.hash == b.hash;
+}
+
+/* Whether the target, whose sum is `have`, consists of the source's rows that no log names and of
+ * rows with logged keys. Only a yes is final. */
+static enum dr_code explain_by_sums(struct comparison *c, struct dr_shard_sum have,
+                                    bool *is_logged_out, struct dr_err *err)
+{
+    const struct dr_shard_layout_ops *ops = ops_of(c->from);
+    DR_AUTO(str) struct dr_str keys = {0};
+    struct dr_shard_sum wanted = {0};
+    *is_logged_out = false;
+    for (uint32_t s = 0; ops->sum_unlogged != NULL && s < c->from->shard_count; s++) {
+        const enum dr_code rc =
+            ops->sum_unlogged(place_of(c->from, s, 0), &c->span, &wanted, &keys, err);
+        if (rc == DR_UNSUPPORTED) {
+            dr_err_clear(err);
+            return DR_OK;
+        }
+        DR_TRY(rc);
+    }
+    for (uint32_t s = 0; keys.len > 0 && s < c->to->shard_count; s++) {
+        DR_TRY(ops->sum_keys(place_of(c->to, s, c->copy), &c->span, &keys, &wanted, err));
+    }
+    *is_logged_out = keys.len > 0 && is_same_sum(wanted, have);
+    return DR_OK;
+}
+
 /* The sides are the source, the target and the source's logs. */
 static enum dr_code list_side(void *arg, uint32_t side, struct dr_shard_rows *out,
                               struct dr_err *err)
@@ -167,12 +197,16 @@ static enum dr_code compare_span(struct comparison *c, struct dr_shard_compared 
         DR_TRY(sum_layouts(c, &wanted, &have, err));
         out->rows = wanted.rows;
         c->rows_max = wanted.rows * LATE_ROWS_FACTOR + LOG_ENTRIES_MAX;
-        if (have.rows != wanted.rows || have.hash != wanted.hash) {
-            out->is_different = true;
+        if (is_same_sum(wanted, have)) {
+            continue;
+        }
+        out->is_different = true;
+        DR_TRY(explain_by_sums(c, have, &out->is_logged, err));
+        if (!out->is_logged) {
             DR_TRY(dr_shard_rows_are_late(list_side, c, 1, c->rows_max, c->span.arena,
                                           &out->is_logged, err));
         }
-        if (out->is_different && !out->is_logged) {
+        if (!out->is_logged) {
             break;
         }
     }

@@ -96,6 +96,14 @@ struct dr_shard_layout_ops {
      * the span that has its own arena. */
     enum dr_code (*sum)(const struct dr_shard_place *p, struct dr_shard_span *span,
                         struct dr_shard_sum *sum, struct dr_err *err);
+    /* Optional, to avoid listing. Sums up as `sum` does, but leaves out rows that the log names at
+     * that moment, and appends their keys in a form of its own. May return DR_UNSUPPORTED. */
+    enum dr_code (*sum_unlogged)(const struct dr_shard_place *p, struct dr_shard_span *span,
+                                 struct dr_shard_sum *sum, struct dr_str *keys, struct dr_err *err);
+    /* Sums up only the rows with those keys, of which there is at least one. */
+    enum dr_code (*sum_keys)(const struct dr_shard_place *p, struct dr_shard_span *span,
+                             const struct dr_str *keys, struct dr_shard_sum *sum,
+                             struct dr_err *err);
     /* Adds at most `rows_max` keys in the span to *rows: of the table, or of its log. */
     enum dr_code (*list)(const struct dr_shard_place *p, struct dr_shard_span *span, bool is_log,
                          uint64_t rows_max, struct dr_shard_rows *rows, struct dr_err *err);

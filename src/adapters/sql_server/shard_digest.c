@@ -46,9 +46,8 @@ void sql_shard_add_row_hash(struct dr_sql_script *x, const struct sql_shard_tabl
     dr_str_add(to, ")), 16), 16, 10) AS UNSIGNED)");
 }
 
-enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_table *t,
-                             bool is_hashed, const struct sql_shard_range *range,
-                             struct dr_shard_sum *sum)
+void shard_add_sums(struct dr_sql_script *x, const struct sql_shard_table *t, bool is_hashed,
+                    const char *more_fields, const struct sql_shard_range *range)
 {
     dr_str_add(&x->text, x->is_pg ? "SELECT count(*), sum(" : "SELECT COUNT(*), BIT_XOR(");
     if (is_hashed) {
@@ -56,15 +55,29 @@ enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_tab
     } else {
         sql_shard_add_row_hash(x, t);
     }
-    dr_str_addf(&x->text, x->is_pg ? ")::text FROM ONLY %s t" : ") FROM %s FORCE INDEX (PRIMARY)",
-                t->quoted);
+    dr_str_addf(&x->text,
+                x->is_pg ? ")::text%s FROM ONLY %s t" : ")%s FROM %s FORCE INDEX (PRIMARY)",
+                more_fields, t->quoted);
     sql_shard_add_range(x, t, range);
+}
+
+struct dr_sql_rows shard_send_sums(struct dr_sql_script *x, struct dr_shard_sum *sum)
+{
     const struct dr_sql_rows rows = dr_sql_send_rows(x);
     for (size_t i = 0; i < rows.count; i++) {
         dr_shard_sum_add(sum, (struct dr_shard_sum){.rows = (uint64_t)rows.at[i][0].number,
                                                     .hash = sql_shard_hash_of(&rows.at[i][1].value),
                                                     .is_xor = !x->is_pg});
     }
+    return rows;
+}
+
+enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_table *t,
+                             bool is_hashed, const struct sql_shard_range *range,
+                             struct dr_shard_sum *sum)
+{
+    shard_add_sums(x, t, is_hashed, "", range);
+    (void)shard_send_sums(x, sum);
     return x->rc;
 }
 

@@ -251,6 +251,10 @@ enum dr_code shard_spread_log(struct dr_shard_spread *x, struct dr_err *err);
 enum dr_code shard_sum_range(struct dr_sql_script *x, const struct sql_shard_table *t,
                              bool is_hashed, const struct sql_shard_range *range,
                              struct dr_shard_sum *sum);
+/* Its two halves, between which a condition may be added. `more_fields` begins with a comma. */
+void shard_add_sums(struct dr_sql_script *x, const struct sql_shard_table *t, bool is_hashed,
+                    const char *more_fields, const struct sql_shard_range *range);
+struct dr_sql_rows shard_send_sums(struct dr_sql_script *x, struct dr_shard_sum *sum);
 /* `log`: the quoted name of the log to list instead of the table, or NULL. */
 enum dr_code shard_list_range(struct dr_sql_script *x, const struct sql_shard_table *t,
                               const char *log, const struct sql_shard_range *range,

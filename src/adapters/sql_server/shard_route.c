@@ -4,7 +4,6 @@
  * With a front, the database's own hash decides. PostgreSQL has a function for it. MariaDB has
  * none, and its hash depends on the column's storage format and collation. The keys are therefore
  * written to a table in memory that is partitioned like the front, and read back by partition. */
-#include <stdlib.h>
 #include <string.h>
 
 #include "adapters/sql_server/shard_parcel_private.h"
@@ -86,8 +85,9 @@ static uint32_t shard_of(const struct dr_shard_layout *layout, const struct shar
                          struct dr_str *key)
 {
     if (layout->route == NULL) {
-        uint64_t hash = (uint64_t)strtoll(line->at, NULL, 10) + (uint64_t)PARTITION_ADDEND;
-        return (uint32_t)(hash % layout->shard_count);
+        const struct dr_value hash = {
+            .type = DR_V_TEXT, .data = line->at, .len = (size_t)(line->values - line->at)};
+        return (uint32_t)((sql_shard_hash_of(&hash) + PARTITION_ADDEND) % layout->shard_count);
     }
     (void)shard_read_field(line->at, key);
     return layout->route(layout->shard_count, dr_str_text(key), key->len);

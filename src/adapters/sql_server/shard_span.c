@@ -2,6 +2,8 @@
 /* Reads the tables of a layout range by range, for shards/layout.c. */
 #include "adapters/sql_server/shard_private.h"
 
+enum { RECORD_HASH_VERSION = 140000, LOGGED_KEYS_MAX = 200, LOGGED_BYTES_MAX = 16 * 1024 };
+
 struct view {
     struct dr_sql_script sql;
     struct sql_shard_table table;
@@ -43,14 +45,65 @@ static enum dr_code narrow(const struct dr_shard_place *p, struct dr_shard_span 
 }
 
 /* Sums of PostgreSQL 13 never equal those of later versions; the rows are then listed. */
+static bool is_hashed(const struct view *v)
+{
+    return v->table.is_hashed && v->sql.info->version >= RECORD_HASH_VERSION;
+}
+
 static enum dr_code sum(const struct dr_shard_place *p, struct dr_shard_span *span,
                         struct dr_shard_sum *total, struct dr_err *err)
 {
-    enum { RECORD_HASH_VERSION = 140000 };
     DR_AUTO(view) struct view v = {0};
     DR_TRY(open_view(p, span, &v, err));
-    const bool is_hashed = v.table.is_hashed && v.sql.info->version >= RECORD_HASH_VERSION;
-    return shard_sum_range(&v.sql, &v.table, is_hashed, &v.range, total);
+    return shard_sum_range(&v.sql, &v.table, is_hashed(&v), &v.range, total);
+}
+
+static const char *and_or_where(const struct view *v)
+{
+    return v->range.has_after || v->range.has_upto ? "AND" : "WHERE";
+}
+
+/* One statement sees the log and the rows at the same moment. `keys` becomes a list for IN. */
+static enum dr_code sum_unlogged(const struct dr_shard_place *p, struct dr_shard_span *span,
+                                 struct dr_shard_sum *total, struct dr_str *keys,
+                                 struct dr_err *err)
+{
+    DR_AUTO(view) struct view v = {0};
+    DR_AUTO(str) struct dr_str list = {0};
+    struct dr_sql_script *x = &v.sql;
+    DR_TRY(open_view(p, span, &v, err));
+    if (!x->is_pg || keys->len > LOGGED_BYTES_MAX) {
+        return dr_fail(err, DR_UNSUPPORTED, "the rows have to be listed");
+    }
+    dr_str_add(&list, ", (SELECT string_agg('(' || concat_ws(','");
+    for (uint32_t i = 0; i < v.table.key_count; i++) {
+        dr_str_addf(&list, ", quote_literal(%s)", v.table.key[i]->key_text);
+    }
+    dr_str_add(&list, ") || ')', ',') FROM drover_keys)");
+    dr_str_addf(&x->text, "WITH drover_keys AS (SELECT DISTINCT %s FROM %s", v.table.keys,
+                sql_shard_place(x, SQL_SHARD_LOG, dr_shard_short_name(&p->id).text));
+    sql_shard_add_range(x, &v.table, &v.range);
+    dr_str_addf(&x->text, " %s drover_kind <> 't' LIMIT %d) ", and_or_where(&v), LOGGED_KEYS_MAX);
+    shard_add_sums(x, &v.table, is_hashed(&v), list.data, &v.range);
+    dr_str_addf(&x->text, " %s (%s) NOT IN (SELECT * FROM drover_keys)", and_or_where(&v),
+                v.table.keys);
+    const struct dr_sql_rows rows = shard_send_sums(x, total);
+    const char *found = dr_sql_cell(&rows, 0, 2);
+    dr_str_addf(keys, "%s%s", keys->len > 0 && found[0] != '\0' ? "," : "", found);
+    return x->rc;
+}
+
+static enum dr_code sum_keys(const struct dr_shard_place *p, struct dr_shard_span *span,
+                             const struct dr_str *keys, struct dr_shard_sum *total,
+                             struct dr_err *err)
+{
+    DR_AUTO(view) struct view v = {0};
+    DR_TRY(open_view(p, span, &v, err));
+    v.sql.is_verbatim = true;
+    shard_add_sums(&v.sql, &v.table, is_hashed(&v), "", &v.range);
+    dr_str_addf(&v.sql.text, " %s (%s) IN (%s)", and_or_where(&v), v.table.keys, keys->data);
+    (void)shard_send_sums(&v.sql, total);
+    return v.sql.rc;
 }
 
 static enum dr_code list(const struct dr_shard_place *p, struct dr_shard_span *span, bool is_log,
@@ -72,6 +125,8 @@ const struct dr_shard_layout_ops shard_layout_ops = {
     .spread_log = shard_spread_log,
     .narrow = narrow,
     .sum = sum,
+    .sum_unlogged = sum_unlogged,
+    .sum_keys = sum_keys,
     .list = list,
     .print = print,
 };
