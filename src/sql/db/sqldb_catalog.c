@@ -194,9 +194,9 @@ static bool add_with_literals(const char *sql, const struct dr_value *param, uin
     return count > 0 && strchr(sql, '?') == NULL;
 }
 
-static enum dr_code ask_one(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
-                            uint32_t param_count, dr_sqldb_row_fn row, void *arg,
-                            struct dr_err *err)
+enum dr_code dr_sqldb_catalog_ask(struct dr_sqldb *db, const char *sql,
+                                  const struct dr_value *param, uint32_t param_count,
+                                  dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
     if (param_count != 2 || strstr(sql, name_mark) == NULL) {
@@ -220,7 +220,7 @@ static enum dr_code run_batch(struct dr_sqldb *db, const struct dr_value *query,
     if (b->table_count == 1 && b->form != LISTED) {
         memcpy(b->param, b->table[0], sizeof b->table[0]);
         memcpy(b->param + 2, query + 1, (count - 1) * sizeof *query);
-        return ask_one(db, query->data, b->param, count + 1, keep_row, b, err);
+        return dr_sqldb_catalog_ask(db, query->data, b->param, count + 1, keep_row, b, err);
     }
     DR_AUTO(str) struct dr_str sql = {0};
     add_statement(query, count, b, &sql);
@@ -342,7 +342,7 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
 {
     if (param_count < 2 || param_count > 2 + OTHER_PARAMS_MAX ||
         sqldb_memory(db, "answers") == NULL) {
-        return ask_one(db, sql, param, param_count, row, arg, err);
+        return dr_sqldb_catalog_ask(db, sql, param, param_count, row, arg, err);
     }
     struct dr_value query[1 + OTHER_PARAMS_MAX] = {0};
     const uint32_t count = form_of(db, sql) == LISTED ? 1 : param_count - 1;
@@ -354,7 +354,7 @@ enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
         const bool is_confirmed = sqldb_memory_confirm(db);
         DR_TRY(rc);
         if (!is_confirmed) {
-            return ask_one(db, sql, param, param_count, row, arg, err);
+            return dr_sqldb_catalog_ask(db, sql, param, param_count, row, arg, err);
         }
     }
     return show_rows(member(answers, param, 2, NULL), row, arg, err);

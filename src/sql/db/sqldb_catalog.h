@@ -33,6 +33,10 @@ json_t *dr_sqldb_catalog_notes(struct dr_sqldb *db);
 DR_MUST enum dr_code dr_sqldb_catalog_query(struct dr_sqldb *db, const char *sql,
                                             const struct dr_value *param, uint32_t param_count,
                                             dr_sqldb_row_fn row, void *arg, struct dr_err *err);
+/* The same, but always asks the server. */
+DR_MUST enum dr_code dr_sqldb_catalog_ask(struct dr_sqldb *db, const char *sql,
+                                          const struct dr_value *param, uint32_t param_count,
+                                          dr_sqldb_row_fn row, void *arg, struct dr_err *err);
 /* As dr_sqldb_value, for a text that follows from the catalog or the server's configuration alone.
  * It is remembered as long as the answers. *out is "" without a text. */
 DR_MUST enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,

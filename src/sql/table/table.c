@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes a table from the catalog. Runs on the thread of the connection. */
+#include <text/sql/table/catalog/postgres_restrictions.sql.h>
+
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
@@ -24,13 +26,24 @@ static void take_table(struct sql_reading *r, const struct dr_value *v)
     t->is_without_rowid = sql_table_is_true(&v[13]);
     t->sight = DR_SEES_ALL;
     if (t->dialect == DR_SQL_POSTGRES) {
-        t->sight = (enum dr_sight)v[14].i;
-        t->identity = sql_table_text(r, &v[15]);
-        r->lacks_parents = !sql_table_is_true(&v[16]);
-        r->lacks_children = !sql_table_is_true(&v[17]);
-        r->lacks_triggers = !sql_table_is_true(&v[18]);
-        r->lacks_partitions = !sql_table_is_true(&v[19]);
+        t->identity = sql_table_text(r, &v[14]);
+        r->lacks_partitions = !sql_table_is_true(&v[15]);
+        r->lacks_triggers = r->lacks_partitions && !sql_table_is_true(&v[16]);
+        r->lacks_children = r->lacks_partitions && !sql_table_is_true(&v[17]);
+        r->lacks_parents = !sql_table_is_true(&v[18]);
+        r->has_restrictions = t->has_row_security || !r->lacks_partitions || !r->lacks_parents ||
+                              sql_table_is_true(&v[19]);
     }
+}
+
+static void take_restrictions(struct sql_reading *r, const struct dr_value *v)
+{
+    struct dr_sql_table *t = r->table;
+    t->may_hide_rows = sql_table_is_true(&v[0]);
+    t->has_deferrable = sql_table_is_true(&v[1]);
+    t->has_deferrable_trigger = sql_table_is_true(&v[2]);
+    t->can_check_itself = sql_table_is_true(&v[3]);
+    t->sight = (enum dr_sight)v[4].i;
 }
 
 static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
@@ -47,9 +60,10 @@ static void read_facts(struct sql_reading *r, unsigned facts, bool needs_rows)
                  {DR_SQL_PRIVILEGES, sql_table_read_privileges}};
     const struct dr_sql_table *t = r->table;
     sql_table_ask(r, r->sql->table, take_table);
+    sql_table_ask(r, r->has_restrictions ? postgres_restrictions_sql : NULL, take_restrictions);
     if (t->has_row_security && t->sight == DR_SEES_ALL) { /* perhaps only while it was empty */
         r->x.is_remembered = false;
-        sql_table_ask(r, r->sql->table, take_table);
+        sql_table_ask(r, postgres_restrictions_sql, take_restrictions);
         r->x.is_remembered = true;
     }
     bool is_virtual = t->is_special && t->dialect == DR_SQL_SQLITE;

@@ -9,18 +9,29 @@
 
 #include "base/words.h"
 #include "sql/db/script.h"
+#include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
+
+static enum dr_code take_text(void *answer, const struct dr_value *v, uint32_t count,
+                              struct dr_err *err)
+{
+    if (v->type == DR_V_TEXT) {
+        dr_str_addn(answer, v->data, v->len);
+    }
+    return DR_OK;
+}
 
 /* "" unless the server is PostgreSQL and has an answer. */
 static const char *ask(struct dr_sql_script *x, const char *sql, const char *schema,
                        const char *table)
 {
-    if (!x->is_pg) {
-        return "";
+    const struct dr_value name[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
+                                    {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
+    struct dr_str answer = {0};
+    if (x->is_pg && dr_sql_ok(x)) {
+        x->rc = dr_sqldb_catalog_ask(x->db, sql, name, 2, take_text, &answer, x->err);
     }
-    dr_sql_bind_text(x, schema);
-    dr_sql_bind_text(x, table);
-    return dr_or_empty(dr_sql_string(x, "%s", sql));
+    return dr_sql_keep(x, &answer);
 }
 
 enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,

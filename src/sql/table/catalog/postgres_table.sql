@@ -1,52 +1,15 @@
 -- SPDX-License-Identifier: Apache-2.0
-WITH t AS (SELECT to_regclass(format('%I.%I', ?::text, ?::text))::oid AS oid),
-tree AS (SELECT oid FROM t UNION SELECT relid::oid FROM t, pg_partition_tree(t.oid)),
-rule AS (SELECT k.* FROM pg_constraint k WHERE conrelid = ANY (ARRAY(SELECT oid FROM tree))),
-policy AS (SELECT polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS is_open,
-                  pg_get_expr(polqual, polrelid) !~ '^false$|current_setting\('
-                  -- A function of the user's may read a setting too.
-                  AND NOT EXISTS (SELECT FROM pg_depend d JOIN pg_proc f ON f.oid = d.refobjid
-                                  WHERE d.classid = 'pg_policy'::regclass AND d.objid = pg_policy.oid
-                                    AND d.refclassid = 'pg_proc'::regclass AND f.provolatile <> 'i') AS is_own
-           FROM pg_policy
-           WHERE polrelid = (SELECT oid FROM t) AND polcmd IN ('*', 'r', 'd')
-             AND EXISTS (SELECT FROM unnest(polroles) r WHERE CASE r WHEN 0 THEN true ELSE pg_has_role(r, 'USAGE') END))
+-- The constants are right unless postgres_restrictions.sql has to be asked, which takes long to plan.
 SELECT c.relname::text, c.relkind IN ('v', 'm'), c.relkind NOT IN ('r', 'p', 'v', 'm'),
        c.relnamespace::regnamespace::text ~ '^(pg_|information_schema$)'
-           OR EXISTS (SELECT FROM pg_class s JOIN pg_attribute a ON a.attrelid = s.oid -- drover's shared state
-                      WHERE s.relname = 'shared_state' AND s.relnamespace = c.relnamespace AND a.attname = 'token_floor'),
-       true, c.relkind = 'p', false,
-       row_security_active(c.oid),
-       row_security_active(c.oid) AND (
-           SELECT (bool_or(polpermissive AND is_open AND polcmd <> 'd') AND bool_or(polpermissive AND is_open AND polcmd <> 'r')
-                   AND bool_and(polpermissive OR is_open)) IS NOT TRUE FROM policy),
-       getdatabaseencoding()::text,
-       EXISTS (SELECT FROM rule WHERE condeferrable AND contype <> 't'),
-       EXISTS (SELECT FROM rule WHERE condeferrable AND contype = 't'),
-       NOT EXISTS (
-           SELECT FROM rule
-           WHERE CASE WHEN contype <> 'f' AND (contype = 't' OR NOT condeferrable) THEN false
-                      WHEN conrelid <> c.oid THEN conparentid = 0
-                      WHEN contype = 'f' THEN
-                          conparentid = 0 AND (
-                              (confmatchtype = 'f' AND cardinality(conkey) > 1)
-                              OR row_security_active(confrelid)
-                              OR NOT has_table_privilege(confrelid, 'SELECT')
-                              OR NOT has_table_privilege(confrelid, 'UPDATE'))
-                      ELSE contype = 'x' OR pg_get_constraintdef(oid) LIKE '%NULLS NOT DISTINCT%' END),
-       false,
-       -- enum dr_sight. A table without pages has no row to hide.
-       CASE WHEN NOT row_security_active(c.oid) THEN 0
-            WHEN (SELECT sum(pg_relation_size(oid)) FROM tree) = 0 AND NOT (c.relkind = 'r' AND c.relhassubclass) THEN 0
-            ELSE (SELECT CASE WHEN bool_or(polpermissive AND is_open) AND bool_and(polpermissive OR is_open) THEN 0
-                              WHEN bool_or(polpermissive AND is_own) AND bool_and(polpermissive OR is_own) THEN 1
-                              ELSE 2 END
-                  FROM policy WHERE polcmd <> 'd') END,
+           OR EXISTS (SELECT FROM pg_attribute WHERE attname = 'token_floor' AND attrelid = ( -- drover's shared state
+                      SELECT oid FROM pg_class s WHERE s.relname = 'shared_state' AND s.relnamespace = c.relnamespace)),
+       true, c.relkind = 'p', false, row_security_active(c.oid), false, getdatabaseencoding()::text, false, false, true, false,
        -- A restored dump may get the same oid, so add the transaction that created the table.
        (SELECT concat(c.oid, '/', xmin) FROM pg_attribute WHERE attrelid = c.oid AND attnum = -1),
-       -- Whether the queries for parents, children, triggers and partitions could find anything.
-       EXISTS (SELECT FROM rule WHERE contype = 'f'),
-       c.relhassubclass OR EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid),
-       c.relhassubclass OR c.relhastriggers OR c.relhasrules,
-       c.relhassubclass
-FROM pg_class c WHERE c.oid = (SELECT oid FROM t)
+       -- Whether there may be partitions or heirs, triggers or rules, children, parents, and deferrable constraints.
+       c.relhassubclass, c.relhastriggers OR c.relhasrules,
+       EXISTS (SELECT FROM pg_constraint WHERE confrelid = c.oid),
+       EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND contype = 'f'),
+       EXISTS (SELECT FROM pg_constraint WHERE conrelid = c.oid AND condeferrable)
+FROM pg_class c WHERE c.oid = to_regclass(format('%I.%I', ?::text, ?::text))
