@@ -288,6 +288,25 @@ static void an_upgrade_that_is_killed_or_fails_changes_nothing(void **state)
     free_rig(r);
 }
 
+#define ALL_COLUMNS                                                                                \
+    "SELECT t.name AS owner, c.* FROM sqlite_master t, pragma_table_info(t.name) c "               \
+    "WHERE t.type = 'table' AND t.name <> 'fresh'"
+
+static void a_new_file_has_the_columns_of_an_upgraded_one(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    raw_exec(r, "CREATE TABLE fresh AS " ALL_COLUMNS);
+    downgrade_to_4(r);
+    open_as_guest(r);
+
+    assert_int_equal(
+        raw_int(r, "SELECT count(*) FROM (" ALL_COLUMNS " EXCEPT SELECT * FROM fresh)"), 0);
+    assert_int_equal(
+        raw_int(r, "SELECT count(*) FROM (SELECT * FROM fresh EXCEPT " ALL_COLUMNS ")"), 0);
+    free_rig(r);
+}
+
 /* --- answers --- */
 
 static const char *name_at(const json_t *j, const char *key)
@@ -472,6 +491,7 @@ int main(void)
         cmocka_unit_test(the_sentences_of_the_first_release_are_converted),
         cmocka_unit_test(what_an_old_daemon_writes_after_the_upgrade_is_converted),
         cmocka_unit_test(an_upgrade_that_is_killed_or_fails_changes_nothing),
+        cmocka_unit_test(a_new_file_has_the_columns_of_an_upgraded_one),
         cmocka_unit_test(answers_say_why_an_operation_waits_or_is_paused),
         cmocka_unit_test(answers_give_the_code_of_a_failing_step),
         cmocka_unit_test(the_owner_is_recognized_by_the_last_field_of_its_lock),

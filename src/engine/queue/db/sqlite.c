@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The queue in the file DIR/queue.db: opening, migrating, statements and transactions. */
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <text/engine/queue/db/sql/convert_sentences.sql.h>
 
 #include "base/backoff.h"
 #include "base/fault.h"
 #include "base/file.h"
+#include "base/words.h"
 #include "engine/queue/db/queue_private.h"
 
 /* The last version that kept facts in sentences. */
@@ -45,12 +49,50 @@ static enum dr_code convert_sentences(struct dr_queue *q, struct dr_err *err)
     return dr_fault_pass("queue.migrate.converted", err);
 }
 
+/* Adds a line of a migration. A new column goes into its CREATE TABLE, if that ends with a column.
+ */
+static void add_folded(const char *line, size_t bytes, struct dr_str *sql)
+{
+    char table[32];
+    int column_at = 0;
+    if (!dr_starts_with(line, "ALTER") ||
+        sscanf(line, "ALTER TABLE %31s ADD COLUMN %n", table, &column_at) != 1 || column_at == 0 ||
+        !dr_is_listed(table, "operations texts steps audit rollbacks")) {
+        dr_str_addn(sql, line, bytes);
+        return;
+    }
+    DR_AUTO(free) char *create = dr_asprintf("CREATE TABLE %s(", table);
+    DR_AUTO(free) char *before = dr_str_take(sql);
+    const char *start = strstr(before, create);
+    const char *end = start == NULL ? NULL : strstr(start, "\n);");
+    assert(end != NULL);
+    dr_str_addf(sql, "%.*s\n, %.*s%s", (int)(end - before), before,
+                (int)strcspn(line + column_at, ";"), line + column_at, end);
+}
+
+/* SQLite parses the whole schema again after each ALTER TABLE, which made a first job 15 ms slower.
+ */
+static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str sql = {0};
+    for (int64_t version = 0; version < DR_QUEUE_SCHEMA; version++) {
+        for (const char *line = dr_q_migration(version); *line != '\0';) {
+            const size_t bytes = strcspn(line, "\n");
+            add_folded(line, bytes, &sql);
+            dr_str_addc(&sql, '\n');
+            line += bytes + (line[bytes] == '\n');
+        }
+    }
+    return dr_q_script(&q->w, sql.data, err);
+}
+
 /* Inside a transaction. */
 static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
-    for (int64_t version = from; version < DR_QUEUE_SCHEMA; version++) {
+    DR_TRY(from == 0 ? create_schema(q, err) : DR_OK);
+    for (int64_t version = from; from > 0 && version < DR_QUEUE_SCHEMA; version++) {
         DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
-        if (version == SCHEMA_WITH_SENTENCES && from > 0) {
+        if (version == SCHEMA_WITH_SENTENCES) {
             DR_TRY(convert_sentences(q, err));
         }
     }
