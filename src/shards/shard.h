@@ -198,7 +198,7 @@ DR_MUST enum dr_code dr_shard_compare(struct dr_store *source, struct dr_store *
                                       struct dr_shard_compared *out, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_facts(struct dr_store *s, const struct dr_shard_id *id,
                                     struct dr_shard_facts *out, struct dr_err *err);
-/* The same without `rows` and `bytes`, so that the table is not read. */
+/* The same without `rows` and `bytes`, so that only one row is read. */
 DR_MUST enum dr_code dr_shard_state(struct dr_store *s, const struct dr_shard_id *id,
                                     struct dr_shard_facts *out, struct dr_err *err);
 DR_MUST enum dr_code dr_shard_records(struct dr_store *s, struct dr_arena *a,

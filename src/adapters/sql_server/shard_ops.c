@@ -472,9 +472,11 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
         out->is_captured =
             sql_shard_find_triggers(&x, id->name, SQL_SHARD_CAPTURE) == SQL_SHARD_ALL &&
             log.exists && log.is_ours;
-    }
-    if (shard.exists && shard.is_ours && !out->skips_size) {
-        count_rows(&x, &shard, out);
+        if (out->skips_size) {
+            (void)count_upto(&x, &shard, 1); /* fails if the table cannot be read */
+        } else {
+            count_rows(&x, &shard, out);
+        }
     }
     if (log.exists && log.is_ours) {
         out->log_rows = (uint64_t)count_upto(&x, &log, ROWS_EXACT_MAX);
