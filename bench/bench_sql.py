@@ -21,6 +21,8 @@ COLUMNS = "id bigint NOT NULL PRIMARY KEY, due int NOT NULL, who varchar(40) NOT
 OPTIONS = {
     "mariadb": ("--innodb-buffer-pool-size=512M", "--innodb-log-file-size=512M", "--innodb-flush-log-at-trx-commit=1",
                 "--innodb-flush-method=O_DIRECT", "--innodb-doublewrite=1"),
+    "mysql": ("--innodb-buffer-pool-size=512M", "--innodb-redo-log-capacity=512M", "--innodb-flush-log-at-trx-commit=1",
+              "--innodb-flush-method=O_DIRECT", "--innodb-doublewrite=ON"),
     "postgres": ("-c", "fsync=on", "-c", "full_page_writes=on", "-c", "shared_buffers=512MB", "-c",
                  "max_wal_size=4GB", "-c", "autovacuum=off"),
 }

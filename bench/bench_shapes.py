@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Seven everyday jobs, done by drover, by a script that does the same work (shapes.py) and by pt-archiver, in turn on
+fresh copies of one table. Needs Debian's python3-psycopg2 and python3-mysqldb."""
+import argparse
+import os
+import shutil
+import statistics
+import time
+from typing import Callable
+
+import shapes
+from bench_sql import BATCH, OPTIONS, run
+from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
+
+KINDS = ("postgres", "mariadb", "mysql")
+
+
+def run_drover(program: str, job: shapes.Job) -> int:
+    """Returns the peak of memory in MiB. The data folder exists, as it does from the second night on."""
+    peak_path = os.path.join(job.folder, "peak")
+    run("/usr/bin/time", "-f%M", "-o", peak_path, program, "--data", os.path.join(job.folder, "data"),
+        *job.drover_words())
+    with open(peak_path, encoding="ascii") as f:
+        return int(f.read()) // 1024
+
+
+def run_pt_archiver(job: shapes.Job) -> None:
+    """Its fastest way with a file. It does not sync that file."""
+    config = os.path.join(job.folder, "client.cnf")
+    with open(config, "w", encoding="utf-8") as f:
+        f.write(f'[client]\nhost=127.0.0.1\nport={job.db.port}\nuser=drover\npassword="{job.db.password}"\n')
+    run("pt-archiver", "--source", f"F={config},D=drover,t=t,i={job.index}", "--where", job.where, "--file",
+        os.path.join(job.folder, "pt.tsv"), "--buffer", "--bulk-delete", "--limit", BATCH, "--commit-each",
+        "--no-version-check", "--no-check-charset")
+
+
+def settle(db: Database) -> None:
+    """So that no contestant pays for the copy, or for the one before it."""
+    if db.dialect == "postgres":
+        db.connect("postgres").query("CHECKPOINT")
+    os.sync()
+
+
+def contest(job: shapes.Job, program: str, rounds: int) -> None:
+    peaks: list[int] = []
+    contestants: dict[str, Callable[[], None]] = {"script": job.run_script,
+                                                  "drover": lambda: peaks.append(run_drover(program, job))}
+    if job.db.kind == "mariadb" and job.shape.job in ("age", "tenants") and shutil.which("pt-archiver"):
+        contestants["pt-archiver"] = lambda: run_pt_archiver(job)
+    seconds: dict[str, list[float]] = {name: [] for name in contestants}
+    outcomes = set()
+    for _ in range(rounds):
+        for name, work in contestants.items():
+            shapes.copy(job.db, job.shape.key)
+            settle(job.db)
+            begin = time.monotonic()
+            work()
+            seconds[name].append(time.monotonic() - begin)
+            outcomes.add(job.outcome())
+    if len(outcomes) != 1:
+        raise RuntimeError(f"{job.shape.name}: the contestants left different rows: {outcomes}")
+    took = {name: statistics.median(found) for name, found in seconds.items()}
+    other = f"{took['pt-archiver'] / took['drover']:.2f}" if "pt-archiver" in took else ""
+    print(f"{job.shape.name:26} {job.count:9} {took['script']:9.2f} {took['drover']:9.2f}"
+          f" {took['script'] / took['drover']:10.2f} {other:>15} {max(peaks):4}", flush=True)
+
+
+def time_empty_night(db: Database, program: str, folder: str) -> None:
+    job = shapes.Job(db, shapes.Shape("nothing due", "uuid", "age", 0), 0, folder)
+    shapes.copy(db, "uuid")
+    settle(db)
+    seconds = []
+    for _ in range(11):
+        begin = time.monotonic()
+        run(program, "--data", os.path.join(folder, "data"), *job.drover_words())
+        seconds.append(time.monotonic() - begin)
+    print(f"{job.shape.name:26} {0:9} {'':9} {statistics.median(seconds):9.3f}", flush=True)
+
+
+def measure(kind: str, args: argparse.Namespace) -> None:
+    folder = os.path.realpath(args.dir)
+    os.makedirs(folder, exist_ok=True)
+    db = Database(kind, os.path.join(folder, kind), OPTIONS[kind])
+    try:
+        for key in ("integer", "uuid"):
+            shapes.fill(db, key, args.rows)
+        print(f"{f'{kind}, {args.rows} rows':26} {'rows':>9} {'script, s':>9} {'drover, s':>9} {'of script':>10}"
+              f" {'of pt-archiver':>15} {'MiB':>4}")
+        time_empty_night(db, args.drover, folder)
+        for shape in shapes.SHAPES:
+            if not args.shape or shape.name in args.shape:
+                contest(shapes.Job(db, shape, args.rows, folder), args.drover, args.rounds)
+    finally:
+        db.stop()
+        shutil.rmtree(os.path.join(folder, "data"), ignore_errors=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("drover")
+    parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
+    parser.add_argument("--rows", type=int, default=500000)
+    parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--kind", action="append", choices=KINDS)
+    parser.add_argument("--shape", action="append", choices=[shape.name for shape in shapes.SHAPES])
+    args = parser.parse_args()
+    for kind in args.kind or KINDS:
+        if reason := why_missing(kind):
+            print(f"SKIP {kind}: {reason}")
+        else:
+            measure(kind, args)
+
+
+if __name__ == "__main__":
+    main()
