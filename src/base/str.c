@@ -53,7 +53,9 @@ void dr_str_clear(struct dr_str *s)
 
 void dr_str_addn(struct dr_str *s, const void *data, size_t bytes)
 {
-    (void)grow_room(s, bytes, dr_realloc);
+    if (s->room - s->len <= bytes) {
+        (void)grow_room(s, bytes, dr_realloc);
+    }
     if (bytes > 0) {
         memcpy(s->data + s->len, data, bytes);
     }
@@ -77,7 +79,11 @@ void dr_str_add(struct dr_str *s, const char *text)
 
 void dr_str_addc(struct dr_str *s, char c)
 {
-    dr_str_addn(s, &c, 1);
+    if (s->room - s->len <= 1) {
+        (void)grow_room(s, 1, dr_realloc);
+    }
+    s->data[s->len++] = c;
+    s->data[s->len] = '\0';
 }
 
 void dr_str_addf(struct dr_str *s, const char *fmt, ...)

@@ -11,7 +11,12 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/fault.h"
 
-enum { CHANGE_BLOCK_BYTES = 16 * 1024, RUN_ROWS_MIN = 4 };
+enum {
+    CHANGE_BLOCK_BYTES = 16 * 1024,
+    RUN_ROWS_MIN = 4,
+    VALUES_MAX = 10000,
+    LONG_WHERE_BYTES = 400
+};
 
 struct change {
     struct sqlite_store *store;
@@ -23,6 +28,7 @@ struct change {
     struct dr_sql_script sql;
     struct dr_arena *row_arena; /* reset for each row */
     struct sqlite_walk walk;    /* only planned when an item has no value */
+    bool *meets_where;          /* of each item, in place of the walk's expression; or NULL */
     struct dr_value *id;
     struct dr_value *value;
     struct dr_value *row;
@@ -69,6 +75,24 @@ static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
                : dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
 }
 
+/* Sets *out to whether each item's row meets the condition. */
+static enum dr_code find_meeting(struct change *c, const char *condition, bool **out,
+                                 struct dr_err *err)
+{
+    uint64_t each = VALUES_MAX / c->table->id_count;
+    struct dr_value *id = dr_arena_alloc(c->sql.arena, VALUES_MAX * sizeof *id);
+    *out = dr_arena_alloc(c->sql.arena, c->batch->count * sizeof **out);
+    for (uint64_t i = 0; i < c->batch->count; i++) {
+        uint64_t at = i % each;
+        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
+        if (at + 1 == each || i + 1 == c->batch->count) {
+            DR_TRY(sqlite_find_meeting(c->node, &c->sql, c->table, condition, id, at + 1,
+                                       *out + (i - at)));
+        }
+    }
+    return DR_OK;
+}
+
 /* Without values to compare, each row is checked against the selection again. The walk's index may
  * be gone by now and is not needed: a walk by index has no bounds. */
 static enum dr_code plan_selection(struct change *c, struct dr_err *err)
@@ -79,9 +103,18 @@ static enum dr_code plan_selection(struct change *c, struct dr_err *err)
     }
     struct dr_range r = *c->range;
     r.access = r.access == DR_BY_INDEX ? DR_BY_SCAN : r.access;
-    return is_needed
-               ? sqlite_walk_plan(c->store, c->node, c->table, &r, c->sql.arena, &c->walk, err)
-               : DR_OK;
+    if (!is_needed) {
+        return DR_OK;
+    }
+    DR_TRY(sqlite_walk_plan(c->store, c->node, c->table, &r, c->sql.arena, &c->walk, err));
+    /* A slice is too long to be asked for each row, unless a trigger may change the answer. */
+    if (c->walk.where == NULL || strlen(c->walk.where) < LONG_WHERE_BYTES ||
+        dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE)) {
+        return DR_OK;
+    }
+    DR_TRY(find_meeting(c, c->walk.where, &c->meets_where, err));
+    c->walk.where = NULL;
+    return DR_OK;
 }
 
 enum row_state { ROW_ABSENT, ROW_SAME, ROW_CHANGED };
@@ -134,7 +167,9 @@ static enum dr_code look_at_row(struct change *c, const struct dr_item *item,
     if (!sqlite_row_fetch(c->node, &c->sql, c->table, c->id, c->row_arena, c->value)) {
         *state_out = ROW_ABSENT;
     } else if (item->value == NULL) {
-        *state_out = is_selected(c) ? ROW_SAME : ROW_CHANGED;
+        const bool may_be_selected =
+            c->meets_where == NULL || c->meets_where[item - c->batch->item];
+        *state_out = may_be_selected && is_selected(c) ? ROW_SAME : ROW_CHANGED;
     } else {
         dr_str_clear(&c->text);
         sqlite_row_encode(c->table, c->id, c->value, c->row, &c->text);
@@ -173,25 +208,11 @@ static enum dr_code delete_one(struct change *c, const struct sqlite_statement *
 /* Finds the items that are not referenced. *out stays NULL if no foreign key has to be checked. */
 static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
 {
-    enum { VALUES_MAX = 10000 };
     struct dr_purge_spec spec;
     DR_TRY(sqlite_spec_parse(c->range->spec, c->sql.arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
     sqlite_plan_references(&w, c->range->filter != NULL, c->sql.arena);
-    if (w.references.none == NULL) {
-        return DR_OK;
-    }
-    uint64_t each = VALUES_MAX / c->table->id_count;
-    struct dr_value *id = dr_arena_alloc(c->sql.arena, VALUES_MAX * sizeof *id);
-    *out = dr_arena_alloc(c->sql.arena, c->batch->count * sizeof **out);
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        uint64_t at = i % each;
-        DR_TRY(sqlite_key_decode(c->table, &c->batch->item[i], &id[at * c->table->id_count], err));
-        if (at + 1 == each || i + 1 == c->batch->count) {
-            DR_TRY(sqlite_find_unreferenced(c->node, &c->sql, &w, id, at + 1, *out + (i - at)));
-        }
-    }
-    return DR_OK;
+    return w.references.none == NULL ? DR_OK : find_meeting(c, w.references.none, out, err);
 }
 
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)

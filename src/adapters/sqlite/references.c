@@ -93,14 +93,17 @@ uint64_t sqlite_count_referenced(struct dr_sql_script *x, const struct sqlite_wa
     return (uint64_t)dr_sql_send_number(x);
 }
 
-enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, struct dr_sql_script *x,
-                                      const struct sqlite_walk *w, const struct dr_value *id,
-                                      uint64_t count, bool *is_free_out)
+enum dr_code sqlite_find_meeting(struct sqlite_node *n, struct dr_sql_script *x,
+                                 const struct sqlite_open_table *t, const char *condition,
+                                 const struct dr_value *id, uint64_t count, bool *meets_out)
 {
-    const struct sqlite_open_table *t = w->table;
-    dr_str_add(&x->text, "SELECT drover_batch.column1 FROM (VALUES ");
+    dr_str_add(&x->text, "WITH drover_batch(drover_item");
+    for (uint32_t k = 0; k < t->id_count; k++) {
+        dr_str_addf(&x->text, ", drover_id_%u", k);
+    }
+    dr_str_add(&x->text, ") AS (VALUES ");
     for (uint64_t i = 0; i < count; i++) {
-        is_free_out[i] = false;
+        meets_out[i] = false;
         dr_str_addf(&x->text, "%s(%llu", i == 0 ? "" : ", ", (unsigned long long)i);
         for (uint32_t k = 0; k < t->id_count; k++) {
             dr_str_add(&x->text, ", ");
@@ -108,13 +111,15 @@ enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, struct dr_sql_scrip
         }
         dr_str_addc(&x->text, ')');
     }
-    dr_str_addf(&x->text, ") drover_batch CROSS JOIN %s WHERE %s", t->quoted, w->references.none);
+    dr_str_addf(&x->text,
+                ") SELECT drover_item FROM drover_batch CROSS JOIN %s WHERE (%s\n) IS TRUE",
+                t->quoted, condition);
     for (uint32_t k = 0; k < t->id_count; k++) {
-        dr_str_addf(&x->text, " AND %s.%s = drover_batch.column%u", t->quoted, t->id[k].sql, k + 2);
+        dr_str_addf(&x->text, " AND %s.%s = drover_id_%u", t->quoted, t->id[k].sql, k);
     }
     DR_AUTO(statement) struct sqlite_statement rows = sqlite_statement(n, x);
     while (sqlite_next(&rows)) {
-        is_free_out[sqlite3_column_int64(rows.st, 0)] = true;
+        meets_out[sqlite3_column_int64(rows.st, 0)] = true;
     }
     return x->rc;
 }

@@ -262,10 +262,10 @@ void sqlite_plan_references(struct sqlite_walk *w, bool has_filter, struct dr_ar
 /* How many of the rows that the expression and the filter select other tables refer to. */
 uint64_t sqlite_count_referenced(struct dr_sql_script *x, const struct sqlite_walk *w,
                                  const struct dr_filter *f);
-/* For each of `count` identities: whether the row exists and nothing refers to it. */
-enum dr_code sqlite_find_unreferenced(struct sqlite_node *n, struct dr_sql_script *x,
-                                      const struct sqlite_walk *w, const struct dr_value *id,
-                                      uint64_t count, bool *is_free_out);
+/* For each of `count` identities: whether the row exists and meets the condition. */
+enum dr_code sqlite_find_meeting(struct sqlite_node *n, struct dr_sql_script *x,
+                                 const struct sqlite_open_table *t, const char *condition,
+                                 const struct dr_value *id, uint64_t count, bool *meets_out);
 /* Sets c->serving_index for c->filter, in the arena. */
 enum dr_code sqlite_survey_listing(struct sqlite_node *n, const struct sqlite_open_table *t,
                                    struct dr_arena *a, struct dr_collection *c, struct dr_err *err);

@@ -21,8 +21,9 @@ struct fixing {
     struct selection_verdict verdict;
     struct selection_list list;
     struct selection_slice slice;
+    struct selection_ranking ranking; /* without a table unless the newest rows are kept */
     struct dr_sql_column key[DR_KEY_PARTS_MAX];
-    struct dr_str hash, reads, order, sql, literals, text;
+    struct dr_str hash, reads, read_names, order, sql, literals, text;
     /* The hashes of rows that a list has found already: 'a' and 'A' may find the same one. */
     uint64_t *seen;
     size_t seen_count, seen_room;
@@ -110,6 +111,13 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
 
 /* ---- how rows are named ---- */
 
+static void add_read(struct fixing *x, const char *what)
+{
+    const char *comma = x->reads.len > 0 ? ", " : "";
+    dr_str_addf(&x->reads, "%s%s AS drover_read_%" PRIu32, comma, what, x->slice.parts);
+    dr_str_addf(&x->read_names, "%sdrover_read_%" PRIu32, comma, x->slice.parts);
+}
+
 static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
 {
     struct dr_sql_column *key = &x->key[x->slice.parts];
@@ -124,8 +132,9 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
     const char *name = dr_arena_strdup(x->arena, c->name);
     x->fixed->key[x->slice.parts] = c->is_rowid ? NULL : name;
     x->fixed->has_key = true;
-    dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", key->read);
+    add_read(x, key->read);
     dr_str_addf(&x->order, "%s%s.%s", x->slice.parts > 0 ? ", " : "", x->table->quoted, c->quoted);
+    x->slice.last_type = c->base_type;
     x->slice.name[x->slice.parts++] = key->quoted;
 }
 
@@ -137,7 +146,7 @@ static void choose_names(struct fixing *x)
     bool *is_hashed = x->verdict.is_watched;
     const bool has_key = t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX;
     bool needs_hash = false;
-    x->slice = (struct selection_slice){.dialect = t->dialect, .is_sorted = true};
+    x->slice = (struct selection_slice){.dialect = t->dialect, .is_sorted = x->ranking.by == 0};
     for (uint32_t k = 0; has_key && k < t->key.count; k++) {
         add_key_column(x, &t->column[t->key.at[k]]);
         is_hashed[t->key.at[k]] = false;
@@ -162,7 +171,7 @@ static void choose_names(struct fixing *x)
         }
         selection_add_hash(t, is_hashed, &x->hash);
         x->slice.hash = dr_str_text(&x->hash);
-        dr_str_addf(&x->reads, "%s%s", x->slice.parts > 0 ? ", " : "", x->slice.hash);
+        add_read(x, x->slice.hash);
     }
     dr_str_add(&x->order, x->slice.parts == 0 ? "1" : "");
 }
@@ -177,6 +186,11 @@ static enum dr_code take_condition(struct fixing *x, struct selection_slice *sli
     dr_arena_reset(x->scratch);
     dr_str_clear(&x->text);
     selection_slice_take(slice, &x->text);
+    if (x->ranking.table != NULL) {
+        const char *keys = dr_arena_strdup(x->scratch, x->text.data);
+        dr_str_add(&x->text, " AND ");
+        selection_add_outranked(&x->ranking, keys, &x->text);
+    }
     dr_str_addf(&x->text, "%s%s%s", *further == '\0' ? "" : " AND (", further,
                 *further == '\0' ? "" : ")");
     return dr_sql_translate(&own, "where, with the keys filled in", x->text.data, x->scratch, out,
@@ -282,12 +296,19 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
 
 static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
 {
-    add_select(x, x->reads.data, where);
+    DR_AUTO(str) struct dr_str due = {0};
+    dr_sql_add_where(&due, where);
     if (x->selection->unmasked != NULL) {
-        dr_str_add(&x->sql, " AND ");
-        dr_sql_add_where(&x->sql, x->selection->unmasked);
+        dr_str_add(&due, " AND ");
+        dr_sql_add_where(&due, x->selection->unmasked);
     }
-    dr_str_addf(&x->sql, " ORDER BY %s", x->order.data);
+    if (x->ranking.table != NULL) {
+        selection_add_ranked_query(&x->ranking, x->reads.data, x->read_names.data, due.data,
+                                   &x->sql);
+    } else {
+        dr_str_addf(&x->sql, "SELECT %s FROM %s WHERE %s ORDER BY %s", x->reads.data,
+                    x->table->quoted, due.data, x->order.data);
+    }
     if (x->selection->pinned_max > 0) {
         dr_str_addf(&x->sql, " LIMIT %" PRIu64, x->selection->pinned_max);
     }
@@ -303,6 +324,7 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
     enum dr_code rc = DR_OK;
     for (uint32_t k = 0; k < l->parts; k++) {
         some.name[k] = l->column[k]->quoted;
+        some.last_type = l->column[k]->base_type;
     }
     for (size_t i = 0; rc == DR_OK && i < l->literal_count; i += l->parts) {
         const char *condition = NULL;
@@ -375,7 +397,8 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     choose_names(x);
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
-    DR_TRY(x->selection->list != NULL ? collect_listed(x, err) : collect(x, x->fixed->chosen, err));
+    DR_TRY(x->selection->list != NULL ? collect_listed(x, err)
+                                      : collect(x, x->selection->where, err));
     if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
         DR_TRY(check_twins(x, err));
     }
@@ -388,14 +411,21 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 
 static enum dr_code rank(struct fixing *x, struct dr_err *err)
 {
+    const struct dr_sql_selection *s = x->selection;
     DR_AUTO(str) struct dr_str ranked = {0};
-    struct dr_str *again = &x->verdict.asked_again;
-    dr_str_add(again, again->len > 0 ? " AND " : "");
-    dr_str_addf(&ranked, "(%s) AND ", x->selection->where);
-    enum dr_code rc = selection_newest(x->selection, x->table, &ranked, again, err);
+    x->ranking =
+        (struct selection_ranking){.table = x->table,
+                                   .among = s->among,
+                                   .kept = s->newest->count,
+                                   .caches_subqueries = x->table->dialect == DR_SQL_MARIADB &&
+                                                        !dr_sqldb_info(x->db)->is_mysql};
+    DR_TRY(selection_ranking_find(s, &x->ranking, err));
+
+    dr_str_addf(&ranked, "(%s) AND ", s->where);
+    selection_add_ranked(&x->ranking, &ranked);
     x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
     x->verdict.why = "the newest rows are kept";
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
@@ -450,8 +480,8 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
         out->extent = rc == DR_OK && s->asks_extent ? find_extent(&x) : DR_EXTENT_COUNTED;
     }
     dr_sqldb_rollback(db);
-    struct dr_str *texts[] = {
-        &x.hash, &x.reads, &x.order, &x.sql, &x.literals, &x.text, &x.verdict.asked_again};
+    struct dr_str *texts[] = {&x.hash, &x.reads,    &x.read_names, &x.order,
+                              &x.sql,  &x.literals, &x.text,       &x.verdict.asked_again};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         dr_str_fini(texts[i]);
     }

@@ -109,6 +109,9 @@ static const char *integer_literal(struct selection_list *l, const char *cell)
     l->long_count += len > SPREADSHEET_DIGITS;
     l->round_count += len > SPREADSHEET_DIGITS &&
                       strspn(at + SPREADSHEET_DIGITS, "0") == len - SPREADSHEET_DIGITS;
+    if (at == cell && at[len] == '\0') {
+        return dr_arena_strdup(l->arena, cell);
+    }
     return dr_arena_printf(l->arena, "%s%.*s", *cell == '-' && *at != '0' ? "-" : "", (int)len, at);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* "keep_newest" as two conditions. The plan ranks the rows once. Each batch then asks whether
- * enough newer rows are still there, because the application may have deleted some. Pure.
+/* "keep_newest" as two conditions. The plan ranks the rows once. Each batch then finds the cutoff
+ * of each of its parents, which is the oldest row that is kept, because the application may have
+ * deleted some. Pure.
  *
  * The key breaks ties. Rows with NULL in a parent's column or in `by` are neither counted nor
  * selected. */
@@ -8,18 +9,8 @@
 
 #include "sql/select/select_private.h"
 
-enum { PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_MAX };
-
-/* The parent's columns, then `by`, then the key. */
-struct ranking {
-    const struct dr_sql_table *table;
-    const struct dr_sql_column *part[PARTS_MAX];
-    uint32_t by, count;
-    const char *among;
-};
-
-static enum dr_code find_parts(const struct dr_sql_selection *s, struct ranking *r,
-                               struct dr_err *err)
+enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
+                                    struct dr_err *err)
 {
     const struct dr_sql_table *t = r->table;
     const struct dr_newest *n = s->newest;
@@ -50,8 +41,8 @@ static enum dr_code find_parts(const struct dr_sql_selection *s, struct ranking 
                                 t->name, r->part[0]->name);
 }
 
-static void add_parts(const struct ranking *r, uint32_t from, uint32_t upto, const char *suffix,
-                      struct dr_str *out)
+static void add_parts(const struct selection_ranking *r, uint32_t from, uint32_t upto,
+                      const char *suffix, struct dr_str *out)
 {
     for (uint32_t i = from; i < upto; i++) {
         dr_str_addf(out, "%s%s.%s%s", i > from ? ", " : "", r->table->quoted, r->part[i]->quoted,
@@ -59,15 +50,15 @@ static void add_parts(const struct ranking *r, uint32_t from, uint32_t upto, con
     }
 }
 
-/* "drover_1, drover_2" */
-static void add_aliases(uint32_t from, uint32_t upto, struct dr_str *out)
+/* "drover_1, drover_2". `table` is empty or ends with a dot. */
+static void add_aliases(const char *table, uint32_t from, uint32_t upto, struct dr_str *out)
 {
     for (uint32_t i = from; i < upto; i++) {
-        dr_str_addf(out, "%sdrover_%" PRIu32, i > from ? ", " : "", i);
+        dr_str_addf(out, "%s%sdrover_%" PRIu32, i > from ? ", " : "", table, i);
     }
 }
 
-static void add_columns(const struct ranking *r, struct dr_str *out)
+static void add_columns(const struct selection_ranking *r, struct dr_str *out)
 {
     dr_str_add(out, "(SELECT ");
     for (uint32_t i = 0; i < r->count; i++) {
@@ -75,7 +66,7 @@ static void add_columns(const struct ranking *r, struct dr_str *out)
     }
 }
 
-static void add_source(const struct ranking *r, struct dr_str *out)
+static void add_source(const struct selection_ranking *r, struct dr_str *out)
 {
     dr_str_addf(out, " FROM %s WHERE (%s)", r->table->quoted, r->among);
     for (uint32_t i = 0; i <= r->by; i++) {
@@ -84,45 +75,140 @@ static void add_source(const struct ranking *r, struct dr_str *out)
     dr_str_add(out, ") drover_newer WHERE ");
 }
 
-static void add_ranked(const struct ranking *r, uint64_t count, struct dr_str *out)
+/* A table of the parts and the rank, and the condition on the rank. `more` are further columns. */
+static void add_ranks(const struct selection_ranking *r, const char *more, struct dr_str *out)
 {
-    dr_str_addc(out, '(');
-    add_parts(r, r->by + 1, r->count, "", out);
-    dr_str_add(out, ") IN (SELECT ");
-    add_aliases(r->by + 1, r->count, out);
     dr_str_add(out, " FROM ");
     add_columns(r, out);
-    dr_str_addf(out, ", row_number() OVER (%s", r->by > 0 ? "PARTITION BY " : "");
+    dr_str_addf(out, "%s, row_number() OVER (%s", more, r->by > 0 ? "PARTITION BY " : "");
     add_parts(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
     add_parts(r, r->by, r->count, " DESC", out);
     dr_str_add(out, ") AS drover_rank");
     add_source(r, out);
-    dr_str_addf(out, "drover_rank > %" PRIu64 ")", count);
+    dr_str_addf(out, "drover_rank > %" PRIu64, r->kept);
 }
 
-static void add_outranked(const struct ranking *r, uint64_t count, struct dr_str *out)
+void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out)
 {
-    dr_str_add(out, "(SELECT 1 FROM ");
+    dr_str_addc(out, '(');
+    add_parts(r, r->by + 1, r->count, "", out);
+    dr_str_add(out, ") IN (SELECT ");
+    add_aliases("", r->by + 1, r->count, out);
+    add_ranks(r, "", out);
+    dr_str_addc(out, ')');
+}
+
+void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
+                                const char *names, const char *due, struct dr_str *out)
+{
+    struct selection_ranking sent = *r;
+    DR_AUTO(str) struct dr_str among = {0};
+    DR_AUTO(free) char *more = dr_asprintf(", %s, (%s) IS TRUE AS drover_due", reads, due);
+    dr_sql_add_where(&among, r->among);
+    sent.among = among.data;
+    dr_str_addf(out, "SELECT %s", names);
+    add_ranks(&sent, more, out);
+    dr_str_add(out, " AND drover_due ORDER BY ");
+    add_aliases("", 0, r->by, out);
+    dr_str_add(out, r->by > 0 ? ", " : "");
+    add_aliases("", r->by + 1, r->count, out);
+}
+
+/* One column of a parent's cutoff; NULL if it has too few rows. The parent is that of the row in
+ * `outer`, or in the table itself if that is NULL. For `by` alone, an index without the key will
+ * do. */
+static void add_cutoff(const struct selection_ranking *r, uint32_t part, const char *outer,
+                       struct dr_str *out)
+{
+    dr_str_addf(out, "(SELECT drover_%" PRIu32 " FROM ", part);
     add_columns(r, out);
     add_source(r, out);
-    for (uint32_t i = 0; i <= r->by; i++) {
-        dr_str_addf(out, "drover_%" PRIu32 " %s ", i, i < r->by ? "=" : ">=");
-        add_parts(r, i, i + 1, " AND ", out);
+    for (uint32_t i = 0; i < r->by; i++) {
+        dr_str_addf(out, "drover_%" PRIu32 " = ", i);
+        if (outer == NULL) {
+            add_parts(r, i, i + 1, " AND ", out);
+        } else {
+            dr_str_addf(out, "%s.drover_%" PRIu32 " AND ", outer, i);
+        }
     }
-    dr_str_addc(out, '(');
-    add_aliases(r->by, r->count, out);
-    dr_str_add(out, ") > (");
-    add_parts(r, r->by, r->count, "", out);
-    dr_str_addf(out, ") LIMIT 1 OFFSET %" PRIu64 ") IS NOT NULL", count - 1);
+    dr_str_add(out, "1 = 1 ORDER BY ");
+    for (uint32_t i = r->by; i < (part == r->by ? r->by + 1 : r->count); i++) {
+        dr_str_addf(out, "%sdrover_%" PRIu32 " DESC", i > r->by ? ", " : "", i);
+    }
+    dr_str_addf(out, " LIMIT 1 OFFSET %" PRIu64 ")", r->kept - 1);
 }
 
-enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_sql_table *t,
-                              struct dr_str *ranked, struct dr_str *outranked, struct dr_err *err)
+/* For a server that runs each subquery once for each parent. */
+static void add_comparison(const struct selection_ranking *r, struct dr_str *out)
 {
-    struct ranking r = {.table = t, .among = s->among};
-    DR_TRY(find_parts(s, &r, err));
-    add_ranked(&r, s->newest->count, ranked);
-    add_outranked(&r, s->newest->count, outranked);
-    return DR_OK;
+    for (int i = 0; i < 2; i++) {
+        dr_str_add(out, i == 0 ? "(" : " OR ");
+        add_parts(r, r->by, r->by + 1, i == 0 ? " < " : " = ", out);
+        add_cutoff(r, r->by, NULL, out);
+    }
+    dr_str_add(out, " AND (");
+    add_parts(r, r->by + 1, r->count, "", out);
+    for (uint32_t i = r->by + 1; i < r->count; i++) {
+        dr_str_add(out, i == r->by + 1 ? ") < (" : ", ");
+        add_cutoff(r, i, NULL, out);
+    }
+    dr_str_add(out, ")) IS TRUE");
+}
+
+/* The slice's rows; their parents with `by` of the cutoff; and for those with a tie, its key. Each
+ * LIMIT keeps planners from merging a table into the join. */
+static void add_tables(const struct selection_ranking *r, const char *keys, struct dr_str *out)
+{
+    const char *as = r->table->dialect == DR_SQL_POSTGRES ? "AS MATERIALIZED" : "AS";
+    dr_str_addf(out, "WITH drover_slice %s ", as);
+    add_columns(r, out);
+    dr_str_addf(out, " FROM %s WHERE %s LIMIT %d), drover_cutoff %s (SELECT drover_parent.*, ",
+                r->table->quoted, keys, INT32_MAX, as);
+    add_cutoff(r, r->by, "drover_parent", out);
+    dr_str_addf(out, " AS drover_%" PRIu32 " FROM (SELECT DISTINCT ", r->by);
+    add_aliases("", 0, r->by, out);
+    dr_str_addf(
+        out, " FROM drover_slice) drover_parent LIMIT %d), drover_tie %s (SELECT drover_cutoff.*",
+        INT32_MAX, as);
+    for (uint32_t i = r->by + 1; i < r->count; i++) {
+        dr_str_add(out, ", ");
+        add_cutoff(r, i, "drover_cutoff", out);
+        dr_str_addf(out, " AS drover_%" PRIu32, i);
+    }
+    dr_str_add(out, " FROM drover_cutoff WHERE (");
+    add_aliases("", 0, r->by + 1, out);
+    dr_str_add(out, ") IN (SELECT ");
+    add_aliases("", 0, r->by + 1, out);
+    dr_str_addf(out, " FROM drover_slice) LIMIT %d) ", INT32_MAX);
+}
+
+/* The row's own values are looked up, so one that changes meanwhile stays. */
+void selection_add_outranked(const struct selection_ranking *r, const char *keys,
+                             struct dr_str *out)
+{
+    if (r->by == 0 || r->caches_subqueries) {
+        add_comparison(r, out);
+        return;
+    }
+    dr_str_add(out, "((");
+    add_parts(r, 0, r->count, "", out);
+    dr_str_add(out, ") IN (");
+    add_tables(r, keys, out);
+    dr_str_add(out, "SELECT drover_slice.* FROM drover_slice");
+    for (int n = 0; n < 2; n++) {
+        const char *other = n == 0 ? "drover_cutoff" : "drover_tie";
+        dr_str_addf(out, " %sJOIN %s ON 1 = 1", n == 0 ? "" : "LEFT ", other);
+        for (uint32_t i = 0; i < r->by + (uint32_t)n; i++) {
+            dr_str_addf(out, " AND drover_slice.drover_%" PRIu32 " = %s.drover_%" PRIu32, i, other,
+                        i);
+        }
+    }
+    dr_str_addf(out,
+                " WHERE drover_slice.drover_%" PRIu32 " < drover_cutoff.drover_%" PRIu32 " OR (",
+                r->by, r->by);
+    add_aliases("drover_slice.", r->by + 1, r->count, out);
+    dr_str_add(out, ") < (");
+    add_aliases("drover_tie.", r->by + 1, r->count, out);
+    dr_str_add(out, "))) IS TRUE");
 }

@@ -4,6 +4,8 @@
 
 #include "sql/db/sqldb.h"
 
+enum { DR_PURGE_SLICE_KEYS_MAX = 2500 }; /* each batch sends its whole slice */
+
 struct dr_purge_spec {
     const char *table;      /* as the job names it, or NULL */
     const char *collection; /* schema.table, NULL when the spec names none */

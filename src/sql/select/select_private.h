@@ -42,21 +42,42 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
 
 /* ---- newest.c ---- */
 
-/* Appends what the plan asks of a row, and what each batch asks again. */
-enum dr_code selection_newest(const struct dr_sql_selection *s, const struct dr_sql_table *t,
-                              struct dr_str *ranked, struct dr_str *outranked, struct dr_err *err);
+enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_MAX };
+
+/* The parent's columns, then `by`, then the key. Set the first four fields. */
+struct selection_ranking {
+    const struct dr_sql_table *table;
+    const char *among;
+    uint64_t kept;
+    bool caches_subqueries; /* MariaDB, but not MySQL */
+    const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];
+    uint32_t by, count;
+};
+enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
+                                    struct dr_err *err);
+/* Appends what the plan asks of a row. */
+void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out);
+/* The same as a query for `reads`, whose aliases are `names`, of the rows that also meet `due`. A
+ * parent's rows come together. `due` and the result are in the form of dr_sql_add_where. */
+void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
+                                const char *names, const char *due, struct dr_str *out);
+/* Appends what each batch asks again of the rows that the condition `keys` names. */
+void selection_add_outranked(const struct selection_ranking *r, const char *keys,
+                             struct dr_str *out);
 
 /* ---- slice.c ---- */
 
-/* Builds a condition for some keys. Set the first five fields, and zero the rest. */
+/* Builds a condition for some keys. Set the first six fields, and zero the rest. */
 struct selection_slice {
     enum dr_dialect dialect;
     uint32_t parts;                     /* 0: only the hash names a row */
     const char *name[DR_KEY_PARTS_MAX]; /* as SQL */
+    const char *last_type;              /* the base type of the last part */
     const char *hash;                   /* the expression that gives a row's hash, or NULL */
     bool is_sorted;                     /* keys come in the server's order */
     struct dr_str keys, hashes, prefix, next_prefix, first, last;
     uint64_t count, groups, group_count;
+    bool is_array; /* the open group */
 };
 /* `literal` has one for each part, and then one for the hash. */
 void selection_slice_add(struct selection_slice *s, const char *const *literal);

@@ -4,12 +4,13 @@
  *     (a = 1 AND b IN (4, 5) OR a = 2 AND b IN (3)) AND hash IN (...)
  *
  * Every planner finds that form by the key's index, and its literals need no casts. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "sql/select/purge_spec.h"
 #include "sql/select/select_private.h"
 
 enum {
-    KEYS_MAX = 2500,    /* each batch sends its whole slice */
     KEYLESS_MAX = 1000, /* the slice is repeated for each row that is deleted */
     GROUPS_MAX = 500,
     GROUPS_IN_A_ROW = 25, /* each OR counts against SQLite's limit of depth */
@@ -24,24 +25,54 @@ static void replace(struct dr_str *s, const char *text)
     dr_str_add(s, text);
 }
 
+/* PostgreSQL plans an array three times as fast as a list. The array has the column's own type, so
+ * a listed number that might not fit stays outside. Returns the length without quotes, or 0. */
+static size_t measure_element(const struct selection_slice *s, const char *literal)
+{
+    static const struct {
+        const char *type;
+        int64_t most;
+    } integers[] = {{"int8", INT64_MAX}, {"int4", INT32_MAX}, {"int2", INT16_MAX}};
+    const char *bare = literal + (*literal == '\'');
+    const size_t len = strspn(bare, "0123456789abcdefABCDEF-");
+    if (s->dialect != DR_SQL_POSTGRES || strcmp(bare + len, bare == literal ? "" : "'") != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < sizeof integers / sizeof integers[0]; i++) {
+        if (strcmp(s->last_type, integers[i].type) == 0) {
+            const long long n = strtoll(bare, NULL, 10);
+            return n > -integers[i].most && n < integers[i].most ? len : 0;
+        }
+    }
+    return strcmp(s->last_type, "uuid") == 0 ? len : 0;
+}
+
 static void add_key(struct selection_slice *s, const char *const *literal)
 {
     const uint32_t last = s->parts - 1;
-    replace(&s->next_prefix, "");
+    const size_t element_len = measure_element(s, literal[last]);
+    s->next_prefix.len = 0;
     for (uint32_t k = 0; k < last; k++) {
         dr_str_addf(&s->next_prefix, "%s = %s AND ", s->name[k], literal[k]);
     }
     const char *prefix = last == 0 ? "" : dr_str_text(&s->next_prefix);
     if (s->count == 0 || (last > 0 && strcmp(prefix, dr_str_text(&s->prefix)) != 0) ||
-        (s->dialect == DR_SQL_MARIADB && s->group_count == MARIADB_GROUP_MAX)) {
+        (s->dialect == DR_SQL_MARIADB && s->group_count == MARIADB_GROUP_MAX) ||
+        s->is_array != (element_len > 0)) {
         const char *between = s->groups % GROUPS_IN_A_ROW == 0 ? ")) OR (" : ") OR ";
-        dr_str_addf(&s->keys, "%s%s%s IN (", s->count == 0 ? "(" : between, prefix, s->name[last]);
+        dr_str_addf(&s->keys, "%s%s%s%s %s", s->is_array ? "}'" : "", s->count == 0 ? "(" : between,
+                    prefix, s->name[last], element_len > 0 ? "= ANY ('{" : "IN (");
         replace(&s->prefix, prefix);
+        s->is_array = element_len > 0;
         s->groups++;
         s->group_count = 0;
     }
     dr_str_add(&s->keys, s->group_count++ == 0 ? "" : ",");
-    dr_str_add(&s->keys, literal[last]);
+    if (s->is_array) {
+        dr_str_addn(&s->keys, literal[last] + (*literal[last] == '\''), element_len);
+    } else {
+        dr_str_add(&s->keys, literal[last]);
+    }
     if (last > 0) {
         replace(s->count == 0 ? &s->first : &s->last, literal[0]);
     }
@@ -61,20 +92,20 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal)
 
 bool selection_slice_is_full(const struct selection_slice *s)
 {
-    return s->count >= (s->parts == 0 ? KEYLESS_MAX : KEYS_MAX) || s->groups >= GROUPS_MAX ||
-           s->keys.len + s->hashes.len >= BYTES_MAX;
+    return s->count >= (s->parts == 0 ? KEYLESS_MAX : DR_PURGE_SLICE_KEYS_MAX) ||
+           s->groups >= GROUPS_MAX || s->keys.len + s->hashes.len >= BYTES_MAX;
 }
 
 void selection_slice_take(struct selection_slice *s, struct dr_str *out)
 {
     /* For a walk that keeps to the order of the index. MariaDB does not compare an ENUM as it sorts
      * it, and needs no such help. */
-    if (s->groups > 1 && s->is_sorted && s->dialect != DR_SQL_MARIADB) {
+    if (s->groups > 1 && s->parts > 1 && s->is_sorted && s->dialect != DR_SQL_MARIADB) {
         dr_str_addf(out, "%s BETWEEN %s AND %s AND ", s->name[0], dr_str_text(&s->first),
                     dr_str_text(&s->last));
     }
     if (s->parts > 0) {
-        dr_str_addf(out, "(%s)))", dr_str_text(&s->keys));
+        dr_str_addf(out, "(%s%s)))", dr_str_text(&s->keys), s->is_array ? "}'" : "");
     }
     if (s->hash != NULL) { /* IS TRUE keeps MariaDB from making a join of it */
         dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
@@ -83,6 +114,7 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
     dr_str_clear(&s->keys);
     dr_str_clear(&s->hashes);
     s->count = s->groups = 0;
+    s->is_array = false;
 }
 
 void selection_slice_fini(struct selection_slice *s)

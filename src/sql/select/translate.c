@@ -223,12 +223,17 @@ static void add_word(struct translation *x)
         len++;
     }
     const bool has_dollar = memchr(x->at, '$', len) != NULL;
-    const bool is_folded = has_dollar && is_in(x, DR_SQL_POSTGRES);
-    dr_str_add(&x->out, has_dollar ? "\"" : "");
+    const bool is_folded = is_in(x, DR_SQL_POSTGRES);
+    if (!has_dollar) {
+        dr_str_addn(&x->out, x->at, len);
+        x->at += len;
+        return;
+    }
+    dr_str_addc(&x->out, '"');
     for (; len > 0; len--, x->at++) {
         dr_str_addc(&x->out, is_folded ? (char)tolower((unsigned char)*x->at) : *x->at);
     }
-    dr_str_add(&x->out, has_dollar ? "\"" : "");
+    dr_str_addc(&x->out, '"');
 }
 
 /* ---- the expression ---- */
