@@ -267,14 +267,38 @@ static const struct sql_pair *find_altered(struct masking *m, struct sql_list it
     return NULL;
 }
 
+/* Those of the items that must be read back. Without triggers, a server stores one value alike in
+ * all rows, so a row counts only if it gets a value that the row before it did not. */
+static struct sql_list choose_witnesses(struct masking *m, struct sql_list items)
+{
+    const struct sql_target *t = &m->target;
+    if (m->is_undo || t->fires || t->table->has_row_security || !t->table->is_transactional) {
+        return items;
+    }
+    struct sql_list chosen = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
+        bool is_new = n == 0;
+        for (uint32_t i = 0; !is_new && i < m->count; i++) {
+            is_new = !sql_rows_is_equal(&m->run, &exact, wanted(items.at[n - 1], i),
+                                        wanted(items.at[n], i));
+        }
+        if (is_new) {
+            chosen.at[chosen.count++] = items.at[n];
+        }
+    }
+    return chosen;
+}
+
 static bool write_some(struct masking *m, struct sql_list items)
 {
     struct sql_run *r = &m->run;
     sql_rows_try(r);
     const struct sql_pair *altered = NULL;
-    if (update(m, items) != items.count || !is_certain(m)) {
-        sql_mask_read(m, items, false);
-        altered = sql_rows_ok(r) ? find_altered(m, items) : NULL;
+    const bool is_counted = update(m, items) == items.count;
+    if (!is_counted || !is_certain(m)) {
+        const struct sql_list read = is_counted ? choose_witnesses(m, items) : items;
+        sql_mask_read(m, read, false);
+        altered = sql_rows_ok(r) ? find_altered(m, read) : NULL;
     }
     const struct dr_sqldb_refusal refusal = r->x.refusal;
     const bool is_written = sql_rows_end_try(r, altered == NULL) && altered == NULL;

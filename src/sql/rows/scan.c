@@ -12,6 +12,7 @@ enum {
     LIST_KEYS_MAX = 900, /* MariaDB turns a longer list into a subquery */
     LIST_BYTES_MAX = 256 * 1024,
     LIST_PARAMS_MAX = 30000,
+    RUN_KEYS_MIN = 20,
     RANGE_GAP_MAX = 4, /* keys this far apart, on average, are read as a range */
     FILTER_VALUE_BYTES_MAX = 256,
 };
@@ -214,9 +215,59 @@ void sql_rows_add_key_match(struct sql_run *r, const struct sql_item *item)
     }
 }
 
+static int64_t integer_key(struct sql_list items, size_t i)
+{
+    return items.at[i]->value[items.at[i]->target->key.at[0]].i;
+}
+
+static bool begins_run(struct sql_list items, size_t i)
+{
+    return i == 0 || i == items.count || integer_key(items, i - 1) == INT64_MAX ||
+           integer_key(items, i) != integer_key(items, i - 1) + 1;
+}
+
+/* The forms that are quicker than a list: runs of consecutive keys, or an array of PostgreSQL.
+ * Returns false, and adds nothing, if neither applies. */
+static bool add_integers(struct sql_run *r, const struct sql_target *t, struct sql_list items)
+{
+    const char *column = t->pair[t->key.at[0]].to->quoted;
+    struct dr_str *sql = &r->x.text;
+    size_t runs = 0;
+    for (size_t i = 0; i < items.count; i++) {
+        runs += begins_run(items, i);
+    }
+    if (runs * RUN_KEYS_MIN <= items.count) {
+        for (size_t i = 0; i < items.count; i++) {
+            if (begins_run(items, i)) {
+                dr_str_addf(sql, "%s%s BETWEEN %" PRId64, i == 0 ? "(" : " OR ", column,
+                            integer_key(items, i));
+            }
+            if (begins_run(items, i + 1)) {
+                dr_str_addf(sql, " AND %" PRId64, integer_key(items, i));
+            }
+        }
+        dr_str_addc(sql, ')');
+        return true;
+    }
+    if (r->x.is_pg) {
+        dr_str_addf(sql, "%s = ANY ('", column);
+        for (size_t i = 0; i < items.count; i++) {
+            dr_str_addc(sql, i == 0 ? '{' : ',');
+            sql_rows_add_integer(integer_key(items, i), sql);
+        }
+        dr_str_add(sql, "}')");
+    }
+    return r->x.is_pg;
+}
+
 static void add_key_list(struct sql_run *r, const struct sql_target *t, struct sql_list items)
 {
     bool is_tuple = t->key.count > 1;
+    struct range range;
+    if (!is_tuple && !t->pair[t->key.at[0]].is_retyped && find_range(items, t->key.at[0], &range) &&
+        !range.has_null && add_integers(r, t, items)) {
+        return;
+    }
     for (uint32_t k = 0; k < t->key.count; k++) {
         dr_str_addf(&r->x.text, "%c%s", k == 0 ? '(' : ',', t->pair[t->key.at[k]].to->quoted);
     }
