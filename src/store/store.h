@@ -37,6 +37,7 @@ enum dr_store_can {
     DR_CAN_ROUTE = 1 << 10,       /* ranges are reached through a router: wherever their chunks
                                      live now, and in however many parts */
     DR_CAN_WITNESS = 1 << 11,     /* a probe counts dr_tally.witnesses */
+    DR_CAN_TAKE_EARLY = 1 << 12,  /* a take changes nothing before its before_commit */
 };
 
 enum dr_sharding { DR_UNSHARDED, DR_SHARDED_RANGE, DR_SHARDED_HASHED };
@@ -122,6 +123,7 @@ struct dr_collection {
     const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
     const char *drop_refusal;  /* the same for dropping it; foreign keys are not considered */
     bool is_counted;           /* rows_matched is an exact count */
+    bool is_total_estimated;   /* but rows_total still tells whether all rows are selected */
     const char *serving_index; /* one with is_partial that still finds the filter's rows, or NULL */
     enum dr_extent selected;   /* of all rows, held ones included */
     enum dr_extent referenced; /* of the selected rows */
@@ -205,6 +207,7 @@ struct dr_budget {
     bool is_in_doubt; /* with is_check: erasing has left something, so all must be read */
     bool is_sample;   /* with values, but nothing will be erased */
     bool may_exceed;  /* no max_items is set: a take may also erase items written into its span */
+    bool is_unbraked; /* the next batch will follow at once, so it may be begun early */
     uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };
 
@@ -324,6 +327,7 @@ struct dr_take {
     void *arg;
     struct dr_batch *batch; /* out: every item; without values at least one, to probe */
     uint64_t count;         /* out: items of the transaction */
+    bool is_full;           /* out: items_max has ended the batch, even if it has fewer */
 };
 
 /* Reading of a node's health; it expires, and without one the work waits. */
@@ -333,6 +337,7 @@ struct dr_health {
     char reason[256];      /* when not ok: what, and the value against its limit */
     uint32_t valid_ms;     /* how long it may be relied on */
     uint64_t wait_hint_ms; /* when not ok: ask again after */
+    bool has_clients;      /* others are at work there, so the steps should hold back */
 };
 
 struct dr_shard_ops;     /* shards/shard.h */

@@ -125,7 +125,8 @@ def kills_and_lost_replies(site):
     key = pathlib.Path(site.data + "-key")
     key.write_text("a secret of the test\n")
     hashes = set()
-    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@2=kill", "erase.after@2=kill",
+    second = f"{store}.erase.deleted@2" if site.kind == "sqlite" else "store.sql.take.deleted@1"
+    for fault in ("erase.archived@2=kill", f"{store}.erase.deleted@1=kill", f"{second}=kill", "erase.after@2=kill",
                   f"{store}.erase.committed@2=error"):
         shutil.rmtree(site.data, ignore_errors=True)
         with mock.patch.dict(os.environ, DROVER_MASK_KEY_FILE=str(key)):

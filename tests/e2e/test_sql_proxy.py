@@ -17,7 +17,7 @@ from harness import (BUILD, IS_LONG, KINDS_AT_ONCE, NAMES, Failed, attempt, fini
 
 ROWS = 1200
 READ_SECONDS = 2  # how long the client waits for an answer, so that a silent one costs little
-COMMIT, INSERT, LOCK = rb"(?<!AUTO)COMMIT(?!T)", rb"INSERT INTO|COPY |LOAD DATA", rb"FOR UPDATE"
+COMMIT, INSERT, LOCK = rb"(?<!AUTO)COMMIT(?!T)", rb"INSERT INTO|COPY |LOAD DATA", rb"FOR UPDATE|SET LOCAL lock_timeout"
 DELETE = rb"DELETE FROM"
 # What is lost, of which request in the run, of which in the rollback, and which of them.
 TRIALS = [(do, run, back, nth) for do in ("cut_after", "cut_before") for run, back, nths in

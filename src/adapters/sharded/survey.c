@@ -14,6 +14,7 @@ struct sum {
     json_t *last_key, *last_row; /* the greatest of all shards; JSON's null: there is no order */
     json_t *key;                 /* of the first shard */
     uint64_t rows_total, rows_matched, rows_held, bytes;
+    bool is_total_estimated;
     bool is_known;
     bool has_rest, is_doubtful; /* a shard has rows that stay; one could not tell */
 };
@@ -46,6 +47,7 @@ static void add_shard(struct sum *sum, uint32_t shard, struct dr_survey **one, j
     const struct dr_collection *c = (*one)->collection;
     json_t *key = json_object_get(extra, "key");
     sum->rows_total += c->rows_total;
+    sum->is_total_estimated |= c->is_total_estimated;
     sum->rows_matched += c->rows_matched;
     sum->rows_held += c->rows_held;
     sum->bytes += c->bytes_total;
@@ -128,6 +130,7 @@ static enum dr_code present(struct sharded_store *s, struct sum *sum, struct dr_
     c->table = NULL; /* no command can name it */
     c->epoch = 0;
     c->rows_total = sum->rows_total;
+    c->is_total_estimated = sum->is_total_estimated;
     c->rows_held = sum->rows_held;
     c->selected = sum->is_known         ? DR_EXTENT_COUNTED
                   : sum->has_rest       ? DR_EXTENT_PART

@@ -82,7 +82,7 @@ void sql_store_settle_doubles(struct sql_store_change *c)
 
 /* ---- beginning and end ---- */
 
-static enum dr_code decode_keys(struct sql_store_change *c, struct dr_err *err)
+enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *err)
 {
     uint64_t count = c->batch->count;
     const struct sql_store_table *t = c->table;
@@ -117,7 +117,7 @@ enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(plan_change(c, err));
     c->table = c->walk.table;
-    return decode_keys(c, err);
+    return sql_store_decode_keys(c, err);
 }
 
 void sql_store_change_fini(struct sql_store_change *c)

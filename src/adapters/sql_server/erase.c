@@ -3,8 +3,7 @@
  * was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs first and
  * the comparison decides between commit and rollback.
  *
- * A batch that was read in key order is deleted as one range. If that range no longer holds exactly
- * the batch, the rows are listed by key instead.
+ * A batch that was read in key order is named as one range, any other by a list of keys.
  *
  * Locked rows are retried briefly, because their holder is often about to commit. */
 #include <inttypes.h>
@@ -93,8 +92,9 @@ static bool is_span(const struct sql_store_change *c)
 {
     const struct sql_store_table *t = c->table;
     uint64_t count = c->batch->count;
-    bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && count > 1 &&
-                    t->is_transactional && !c->walk.checks_references && c->range->mask == NULL &&
+    bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && !c->walk.spec.is_slice &&
+                    t->key_count > 0 && count > 1 && t->is_transactional &&
+                    !c->walk.checks_references && c->range->mask == NULL &&
                     sql_store_may_delete_by_expression(c);
     for (uint64_t i = 0; is_plain && i < count; i++) {
         is_plain = !c->is_double[i];
@@ -213,25 +213,56 @@ void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script
                 c->table->from);
 }
 
-/* Delete the span and look at what came back. Rows that others hold end the statement at once, or
- * after a moment. */
+/* Whether the batch may be deleted before it is compared. Rows without values must be asked for
+ * the selection, and InnoDB would lock what its subquery reads. */
+static bool may_delete_first(const struct sql_store_change *c)
+{
+    bool is_plain = c->table->key_count > 0 && c->batch->count > 1 &&
+                    sql_store_can_delete_first(c->store, c->table) && !c->walk.checks_references &&
+                    c->range->mask == NULL && sql_store_may_delete_by_expression(c) &&
+                    (c->has_values || c->store->is_pg || !sql_store_has_subquery(&c->walk));
+    for (uint64_t i = 0; is_plain && i < c->batch->count; i++) {
+        is_plain = !c->is_double[i];
+    }
+    return is_span(c) ? sql_store_can_delete_first(c->store, c->table)
+                      : is_plain && !dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE);
+}
+
+/* Deletes the batch and looks at what came back. Rows that others hold end the statement at once,
+ * or after a moment. */
 static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *err)
 {
-    bool is_first = true;
+    const uint64_t count = c->batch->count;
+    const bool is_range = is_span(c);
+    const uint64_t each = is_range ? count : sql_store_keys_each(c->table);
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
     c->strangers = 0;
     DR_TRY(sql_store_limit_lock_waits(c->store, err));
-    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
-    sql_store_add_delete(c, &q);
-    add_span(c, &q, &is_first);
-    sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
-    dr_str_add(&q.text, " RETURNING ");
-    sql_store_add_looked_columns(c, &q);
-    return dr_sql_send(&q, sql_store_take_look, c);
+    for (uint64_t from = 0; from < count; from += each) {
+        const uint64_t upto = count - from < each ? count : from + each;
+        bool is_first = true;
+        sql_store_add_delete(c, &q);
+        if (is_range) {
+            add_span(c, &q, &is_first);
+        } else {
+            sql_store_add_and(&q, &is_first);
+            sql_store_add_keys(&q, c->table, c->key, c->sorted, from, upto);
+        }
+        if (!is_range && !c->has_values) {
+            sql_store_add_selection(&q, &c->walk, &is_first);
+        }
+        sql_store_add_delete_order(&q, c->table, upto - from + 1); /* one extra reveals a new row */
+        dr_str_add(&q.text, " RETURNING ");
+        sql_store_add_looked_columns(c, &q);
+        DR_TRY(dr_sql_send(&q, sql_store_take_look, c));
+    }
+    return DR_OK;
 }
 
 /* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
- * exactly the batch was deleted; the caller then lists the rows by key. */
-static enum dr_code take_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+ * exactly the batch was deleted; the caller then locks the rows. */
+static enum dr_code delete_first(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
     const enum dr_code rc = delete_and_look(c, err);
     if (rc == DR_OK && is_whole(c)) {
@@ -273,8 +304,8 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
     return DR_OK;
 }
 
-static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                                struct dr_err *err)
+enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                   struct dr_err *err)
 {
     if (c->range->mask != NULL) {
         return sql_store_mask_same(c, pick, count, err);
@@ -295,11 +326,14 @@ static enum dr_code delete_same(struct sql_store_change *c, const uint64_t *pick
 
 /* ---- one transaction ---- */
 
-static enum dr_code erase_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code erase_at_once(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
     *is_done_out = false;
-    if (sql_store_can_delete_first(c->store, c->table)) {
-        return take_span(c, is_done_out, err);
+    if (may_delete_first(c)) {
+        return delete_first(c, is_done_out, err);
+    }
+    if (!is_span(c)) {
+        return DR_OK;
     }
     DR_TRY(lock_span(c, err));
     if (!is_whole(c)) {
@@ -333,17 +367,17 @@ static enum dr_code tell_stayers(const struct sql_store_change *c, struct dr_err
 
 /* All of the transaction but its ends. */
 static enum dr_code delete_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                                  bool is_span_tried, struct dr_err *err)
+                                  bool is_whole_batch, struct dr_err *err)
 {
     bool is_done = false;
     DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
-    if (is_span_tried) {
-        DR_TRY(erase_span(c, &is_done, err));
+    if (is_whole_batch) {
+        DR_TRY(erase_at_once(c, &is_done, err));
     }
     if (!is_done) {
         DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err));
         DR_TRY(sql_store_check_epoch(c, err));
-        DR_TRY(delete_same(c, pick, count, err));
+        DR_TRY(sql_store_change_same(c, pick, count, err));
         DR_TRY(tell_stayers(c, err));
     }
     if (c->range->before_commit != NULL) {
@@ -355,10 +389,10 @@ static enum dr_code delete_picked(struct sql_store_change *c, const uint64_t *pi
 }
 
 static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                                 bool is_span_tried, struct dr_err *err)
+                                 bool is_whole_batch, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    const enum dr_code rc = delete_picked(c, pick, count, is_span_tried, err);
+    const enum dr_code rc = delete_picked(c, pick, count, is_whole_batch, err);
     if (rc != DR_OK) {
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
@@ -368,10 +402,10 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
 
 /* One transaction, counted. The items of one that failed or gave way count as locked. */
 static enum dr_code try_erase(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                              bool is_span_tried, struct dr_err *err)
+                              bool is_whole_batch, struct dr_err *err)
 {
     c->has_yielded = false;
-    enum dr_code rc = erase_picked(c, pick, count, is_span_tried, err);
+    enum dr_code rc = erase_picked(c, pick, count, is_whole_batch, err);
     for (uint64_t i = 0; i < count; i++) {
         c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SQL_STORE_LOCKED;
         c->tally->erased += c->state[pick[i]] == SQL_STORE_SAME;
@@ -428,7 +462,7 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
             pick[count++] = i;
         }
     }
-    DR_TRY(try_erase(c, pick, count, is_span(c), err));
+    DR_TRY(try_erase(c, pick, count, true, err));
     DR_TRY(erase_locked(c, pick, err));
     mark_stayers(c);
     for (uint64_t i = 0; i < c->batch->count; i++) {
@@ -445,12 +479,11 @@ static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
 {
     bool is_done = false;
     c->tally->changed = c->batch->count;
-    if (c->table->key_count == 0 || !is_span(c) ||
-        !sql_store_can_delete_first(c->store, c->table)) {
+    if (!may_delete_first(c)) {
         return DR_OK;
     }
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    const enum dr_code rc = take_span(c, &is_done, err);
+    const enum dr_code rc = delete_first(c, &is_done, err);
     if (rc != DR_OK || !is_done || !c->range->may_commit(c->range->arg)) {
         dr_sqldb_rollback(c->store->db);
         return explain_failure(c, rc, err);
@@ -474,7 +507,7 @@ static enum dr_code delete_keys(struct sql_store_change *c, struct dr_err *err)
     for (uint64_t i = 0; i < count; i++) {
         c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_SAME;
     }
-    return delete_same(c, c->sorted, count, err);
+    return sql_store_change_same(c, c->sorted, count, err);
 }
 
 enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr_range *r,

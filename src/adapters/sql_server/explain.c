@@ -21,7 +21,8 @@ static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
     q->returns_columns = false; /* it returns the plan */
     sql_store_add_from(q, w);
     if (at != NULL) {
-        (void)sql_store_add_behind(q, w, at, w->ref_count - 1, &is_first);
+        const struct sql_store_place after = {.at = {at[0]}, .count = 1};
+        (void)sql_store_add_behind(q, w, &after, 0, &is_first);
     }
     sql_store_add_selection(q, w, &is_first);
     sql_store_add_order(q, w, false);

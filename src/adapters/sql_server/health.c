@@ -307,7 +307,7 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
     DR_TRY(sql_store_find_node(node, err));
     DR_TRY(sql_store_read_vitals(s, &vitals, err));
     sql_store_judge(&vitals, s, out);
-    return DR_OK;
+    return out->is_ok && s->holds_back > 0 ? sql_store_read_clients(s, out, err) : DR_OK;
 }
 
 void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning)

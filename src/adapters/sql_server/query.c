@@ -64,7 +64,7 @@ void sql_store_add_compare(struct dr_sql_script *q, const struct sql_store_colum
         return;
     }
     if (q->is_pg && c->class == SQL_STORE_INT && !c->is_bool && sign[0] == '>') {
-        dr_str_add(&q->text, "?::bigint"); /* a cursor of take.c may lie beyond the column's type */
+        dr_str_add(&q->text, "?::bigint"); /* a cursor of 0.3.0 may lie beyond the column's type */
         dr_sql_bind(q, v);
         return;
     }

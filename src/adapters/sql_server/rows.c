@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Writes lists of columns and keys. */
+#include <inttypes.h>
+#include <string.h>
+
 #include "adapters/sql_server/sql_private.h"
 
 bool sql_store_is_archived_plainly(const struct sql_store_column *c)
@@ -67,24 +70,55 @@ enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct 
                              "table %s has a different key than when its rows were read", t->shown);
 }
 
-/* PostgreSQL takes far longer to plan a long OR than to run it. For a long list it would read a
- * table of middling size once for each batch, so limits that it cannot see through hide the length.
- */
-static void add_key_rows(struct dr_sql_script *q, const struct sql_store_table *t,
-                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
-                         uint64_t upto)
+static void add_element(struct dr_str *array, const struct dr_value *v)
 {
-    dr_str_addc(&q->text, '(');
-    sql_store_add_key_columns(q, t);
-    dr_str_add(&q->text, ") IN (SELECT * FROM (VALUES ");
-    for (uint64_t i = from; i < upto; i++) {
-        for (uint32_t k = 0; k < t->key_count; k++) {
-            dr_str_add(&q->text, k > 0 ? "," : i == from ? "(" : "),(");
-            sql_store_add_value(q, &t->column[t->key[k]], &keys[pick[i] * t->key_count + k]);
+    const char *byte = v->data;
+    if (v->type == DR_V_INT) {
+        dr_str_addf(array, "%" PRId64, v->i);
+        return;
+    }
+    dr_str_add(array, v->type == DR_V_BLOB ? "\"\\\\x" : "\"");
+    for (size_t i = 0; i < v->len; i++) {
+        if (v->type == DR_V_BLOB) {
+            dr_str_addf(array, "%02x", (unsigned char)byte[i]);
+        } else {
+            dr_str_addn(array, "\\", byte[i] == '"' || byte[i] == '\\');
+            dr_str_addc(array, byte[i]);
         }
     }
-    dr_str_addf(&q->text, ") LIMIT (SELECT %d)) drover_keys LIMIT (SELECT %d))", INT32_MAX,
-                INT32_MAX);
+    dr_str_addc(array, '"');
+}
+
+/* PostgreSQL gets an array of texts for each column. For a long list it would read a table of
+ * middling size once for each batch, so the length is hidden from the planner. ANY is the faster
+ * form, but it takes one column that is not an array itself, and would search every partition. */
+static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table *t,
+                           const struct dr_value *keys, const uint64_t *pick, uint64_t from,
+                           uint64_t upto)
+{
+    const struct sql_store_column *first = &t->column[t->key[0]];
+    const bool is_any = t->key_count == 1 && !t->is_partitioned &&
+                        (first->class != SQL_STORE_PLAIN || strcmp(first->type, "uuid") == 0);
+    dr_str_addc(&q->text, '(');
+    sql_store_add_key_columns(q, t);
+    dr_str_add(&q->text, is_any ? ") = ANY (ARRAY(SELECT " : ") IN (SELECT * FROM (SELECT ");
+    for (uint32_t k = 0; k < t->key_count; k++) {
+        struct dr_str array = {0};
+        for (uint64_t i = from; i < upto; i++) {
+            dr_str_addc(&array, i == from ? '{' : ',');
+            add_element(&array, &keys[pick[i] * t->key_count + k]);
+        }
+        dr_str_addc(&array, '}');
+        dr_sql_bind_text(q, dr_sql_keep(q, &array));
+        dr_str_addf(&q->text, "%sunnest(?::text[])::%s AS drover_%" PRIu32, k == 0 ? "" : ", ",
+                    t->column[t->key[k]].type, k);
+    }
+    if (is_any) {
+        dr_str_add(&q->text, "))");
+    } else {
+        dr_str_addf(&q->text, " LIMIT (SELECT %d)) drover_keys LIMIT (SELECT %d))", INT32_MAX,
+                    INT32_MAX);
+    }
 }
 
 void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
@@ -92,7 +126,7 @@ void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t
                         uint64_t upto)
 {
     if (q->is_pg) {
-        add_key_rows(q, t, keys, pick, from, upto);
+        add_key_arrays(q, t, keys, pick, from, upto);
         return;
     }
     if (t->key_count == 1 && !sql_store_is_shifted(q, &t->column[t->key[0]])) {

@@ -125,6 +125,14 @@ struct sql_store_pace {
     uint64_t rows_s;
 };
 
+/* What the last readings have shown of other clients (clients.c). */
+struct sql_store_clients {
+    dr_mono_ms read_at;   /* 0: never */
+    int64_t activity;     /* the server's counter, less what this process has added to it */
+    int64_t own;          /* that share */
+    unsigned were_active; /* a bit for each reading, the last one lowest */
+};
+
 struct sql_store {
     struct dr_sqldb *db;
     struct dr_sql_loader *loader; /* made when first needed */
@@ -137,6 +145,8 @@ struct sql_store {
     uint64_t flow_percent_max;
     int64_t flow_paused_ns;  /* Galera's total at the last reading */
     dr_mono_ms flow_read_at; /* 0: there was none */
+    uint64_t holds_back;     /* 0: not even beside other clients */
+    struct sql_store_clients clients;
     uint32_t replica_count;
     struct sql_store_replica replica[SQL_STORE_REPLICAS_MAX];
     uint32_t ignored_count;
@@ -252,9 +262,7 @@ void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *
 /* The same, without the rows that are held or could not be put back. */
 void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_walk *w,
                              bool *is_first);
-/* Adds range `number` (0 to ref_count - 1) of those after a position. False if it must be empty. */
-bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
-                          const struct dr_value *at, uint32_t number, bool *is_first);
+
 void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down);
 /* " FROM table" with the index that is to be used, where the dialect can say so. */
 void sql_store_add_from(struct dr_sql_script *q, const struct sql_store_walk *w);
@@ -270,6 +278,34 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
                             const struct dr_cursor *from, struct dr_batch *batch,
                             struct dr_err *err);
 enum dr_code sql_store_find_node(const char *node, struct dr_err *err);
+
+/* ---- place.c: where a walk stands ---- */
+/* After all rows that begin with these values, or with `is_before` in front of them. */
+struct sql_store_place {
+    struct dr_value at[2 * DR_KEY_PARTS_MAX + 1];
+    uint32_t count; /* 0: the start */
+    bool is_before;
+};
+/* `from` may be NULL. The values point into it. DR_CORRUPT if it is not a place of this walk. */
+enum dr_code sql_store_place_read(const struct sql_store_walk *w, const struct dr_cursor *from,
+                                  struct sql_store_place *out, struct dr_err *err);
+/* False if it is too long for a cursor. */
+bool sql_store_place_write(const struct sql_store_walk *w, const struct sql_store_place *p,
+                           struct dr_cursor *out);
+/* The rows after a place lie in this many ranges of the index. */
+uint32_t sql_store_place_ranges(const struct sql_store_place *p);
+/* Adds one of these ranges. If it must be empty, adds nothing and returns false. */
+bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
+                          const struct sql_store_place *p, uint32_t number, bool *is_first);
+/* Adds "column < value" or "<=" in the order of the index, where NULL has a place too. */
+void sql_store_add_less(struct dr_sql_script *q, const struct sql_store_column *c,
+                        const struct dr_value *v, bool or_equal);
+
+static inline const struct sql_store_column *sql_store_ref(const struct sql_store_walk *w,
+                                                           uint32_t part)
+{
+    return &w->table->column[w->ref[part]];
+}
 
 /* ---- references.c ---- */
 /* Sets what `c` says about children, and keeps only the heirs that hold selected rows. */
@@ -325,6 +361,8 @@ struct sql_store_change {
 enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
                                    const struct dr_batch *batch, struct dr_tally *tally,
                                    struct dr_err *err);
+/* The part of that which needs c->batch and c->table. */
+enum dr_code sql_store_decode_keys(struct sql_store_change *c, struct dr_err *err);
 /* Enough of that for sql_store_find_item, `sorted` and `is_double`; `c` may be zero. */
 void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b);
 void sql_store_change_fini(struct sql_store_change *c);
@@ -364,6 +402,9 @@ bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_stor
 /* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err);
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
+/* Deletes or masks those of the picked items that are locked and unchanged. */
+enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
+                                   struct dr_err *err);
 void sql_store_remember_table(struct sql_store *s, const char *name);
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
@@ -406,8 +447,12 @@ enum dr_code sql_store_set_schema(struct sql_store *s, const struct sql_store_ta
 enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_batch *b,
                                            struct dr_err *err);
 
-/* ---- uncounted.c: what the guards ask, after a count has failed ---- */
-/* Sets c->selected and c->rows_total. The walk must have no bound but the job's own. */
+/* ---- count.c: what the guards ask. The walk must have no bound but the job's own. ---- */
+/* Sets the numbers of rows. `is_narrow`: an index finds the selected ones, so the total is only
+ * estimated. DR_BUSY or DR_UNREACHABLE after a timeout. */
+enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
+                                      bool is_narrow, struct dr_collection *c, struct dr_err *err);
+/* After a count has failed: sets c->selected and c->rows_total. */
 void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
                               struct dr_collection *c);
 enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w);
@@ -473,7 +518,7 @@ enum dr_code sql_store_find_drop_refusal(struct sql_store *s, const struct sql_s
 enum dr_code sql_store_command(void *impl, const char *node, const struct dr_store_command *first,
                                struct dr_err *err);
 
-/* ---- health.c, brake.c ---- */
+/* ---- health.c, brake.c, clients.c ---- */
 enum sql_store_brake {
     SQL_STORE_BRAKE_LAG = 1 << 0,
     SQL_STORE_BRAKE_HISTORY = 1 << 1,
@@ -508,4 +553,6 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
                                    struct dr_err *err);
 enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
                               struct dr_err *err);
+/* Sets has_clients in a good reading, which may then expire sooner. */
+enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
 void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning);

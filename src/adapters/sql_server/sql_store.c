@@ -48,6 +48,7 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
         {"drover.maxFlowControl", &s->flow_percent_max},
         {"drover.maxSlotLag", &s->slot_bytes_max},
         {"drover.maxHorizonAge", &s->horizon_age_max},
+        {"drover.holdBack", &s->holds_back},
     };
     const struct dr_url_part name = dr_url_next(&option, '=');
     if (!dr_starts_with(name.at, "drover.")) {
@@ -81,13 +82,14 @@ static enum dr_code read_option(struct sql_store *s, struct dr_url_part option, 
     return dr_fail(err, DR_INPUT,
                    "URL option %.*s is unknown; drover knows drover.replica, drover.maxLag, "
                    "drover.maxHistory, drover.maxFlowControl, drover.maxSlotLag, "
-                   "drover.maxHorizonAge and drover.ignoreStandby",
+                   "drover.maxHorizonAge, drover.holdBack and drover.ignoreStandby",
                    (int)name.len, name.at);
 }
 
 static enum dr_code read_options(struct sql_store *s, const char *url, struct dr_err *err)
 {
     struct dr_url_part rest = dr_url_split(url, true).options;
+    s->holds_back = 1;
     s->lag_s_max = 10;
     s->history_max = 1000000;
     s->flow_percent_max = 10;
@@ -160,7 +162,7 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
     {                                                                                              \
         .scheme = (name),                                                                          \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
-               DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
+               DR_CAN_WITNESS | DR_CAN_COUNT | DR_CAN_TAKE_EARLY,                                  \
         .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
         .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
         .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \

@@ -10,7 +10,7 @@
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
 
-enum { PARTITIONS_MAX = 200 };
+enum { PARTITIONS_MAX = 200, SAMPLE_ROWS = 2000, EQUAL_ROWS_MAX = 500 };
 
 /* ---- ends of the walk ---- */
 
@@ -290,48 +290,15 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
     return DR_OK;
 }
 
-static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t count,
-                                struct dr_err *err)
+/* A row that was added during the count is no sign that the selection spares any, so the walk's
+ * own bounds are left out. */
+static enum dr_code count_rows(struct sql_store *s, struct facts *f, bool is_narrow,
+                               struct dr_collection *c, struct dr_err *err)
 {
-    struct dr_collection *c = arg;
-    c->rows_total = (uint64_t)dr_sql_int(&v[0]);
-    c->rows_matched = (uint64_t)dr_sql_int(&v[1]);
-    return DR_OK;
-}
-
-/* Whether counting the matches has to read the whole table anyway. */
-static bool is_unindexed(const struct sql_store_walk *w)
-{
-    bool needs_scan = w->spec.where != NULL && !w->table->is_partitioned &&
-                      !dr_sql_has_name(w->spec.where, "select");
-    for (uint32_t i = 0; needs_scan && i < w->table->index_count; i++) {
-        const struct dr_index *x = &w->table->index[i].shown;
-        needs_scan = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
-    }
-    return needs_scan;
-}
-
-static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_collection *c,
-                              struct dr_err *err)
-{
-    bool is_first = false;
-    const char *from = f->walk.table->from;
-    struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
-    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &f->walk, err);
-    if (is_unindexed(&f->walk)) {
-        dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
-        sql_store_add_selection(&q, &f->walk, &is_first);
-        dr_str_addf(&q.text, " THEN 1 END) FROM %s", from);
-    } else {
-        dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM %s), count(*) FROM %s WHERE TRUE", from,
-                    from);
-        sql_store_add_selection(&q, &f->walk, &is_first);
-    }
-    enum dr_code rc = dr_sql_send(&q, take_counts, c);
+    struct sql_store_walk chosen = f->walk;
+    chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
+    const enum dr_code rc = sql_store_count_selected(s, &chosen, is_narrow, c, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
-        /* A row that was added during the count is no sign that the selection spares any. */
-        struct sql_store_walk chosen = f->walk;
-        chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
         sql_store_warn(&f->warning,
                        "the rows could not be counted in time; numbers are estimates. The "
                        "final verification counts too, so raise read_timeout in the URL");
@@ -340,21 +307,24 @@ static enum dr_code count_all(struct sql_store *s, struct facts *f, struct dr_co
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
         return DR_OK;
     }
-    DR_TRY(rc);
+    struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     chunk->rows = c->rows_matched;
     chunk->is_rows_known = true;
-    return sql_store_count_held(s, &f->walk, &c->rows_held, err);
+    return rc;
 }
+
+struct choice {
+    const struct sql_store_index *serving; /* gives the selected rows in its order, or NULL */
+    int64_t cost;
+    const struct sql_store_index *listing; /* only finds them, or NULL */
+};
 
 /* Of the indexes that narrow the expression, the one that reads the fewest rows; NULL: none does.
  * Estimates only rank them. After a large purge they still count the deleted rows, so they must not
  * rule an index out. */
 static enum dr_code find_serving(struct sql_store *s, const struct sql_store_walk *w,
-                                 bool is_key_given, const struct sql_store_index **out,
-                                 struct dr_err *err)
+                                 bool is_key_given, struct choice *out, struct dr_err *err)
 {
-    int64_t least = INT64_MAX;
-    *out = NULL;
     for (uint32_t i = 0; i < w->table->index_count; i++) {
         const struct sql_store_index *x = &w->table->index[i];
         struct sql_store_explained tried;
@@ -364,12 +334,44 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
             continue;
         }
         DR_TRY(sql_store_try_index(s, w, x, &tried, err));
-        if (tried.is_narrowed && (tried.cost < least || (tried.cost == least && x == w->index))) {
-            least = tried.cost;
-            *out = x;
+        if (tried.is_narrowed && (out->serving == NULL || tried.cost < out->cost ||
+                                  (tried.cost == out->cost && x == w->index))) {
+            out->cost = tried.cost;
+            out->serving = x;
         }
     }
     return DR_OK;
+}
+
+/* Whether to walk the key although another index serves, when many rows match. InnoDB stores the
+ * rows in the key's order. PostgreSQL's estimates know which index follows the table's order; but
+ * it would sort the rows that are equal in the other index for every batch. */
+static enum dr_code prefer_key(struct sql_store *s, const struct sql_store_walk *w,
+                               const struct choice *other, bool *out, struct dr_err *err)
+{
+    struct sql_store_explained key;
+    bool is_first = true;
+    *out = true;
+    if (!s->is_pg || other->serving == NULL || other->serving == w->index) {
+        return DR_OK;
+    }
+    DR_TRY(sql_store_try_index(s, w, w->index, &key, err));
+    if (key.cost <= other->cost) {
+        return DR_OK;
+    }
+    DR_AUTO(str) struct dr_str columns = {0};
+    for (uint32_t i = 0; i < other->serving->shown.field_count; i++) {
+        dr_str_addf(&columns, "%s%s", i == 0 ? "" : ", ",
+                    w->table->column[other->serving->column[i]].quoted);
+    }
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    dr_str_addf(&q.text, "SELECT max(n) FROM (SELECT count(*) AS n FROM (SELECT %s FROM %s",
+                columns.data, w->table->from);
+    sql_store_add_and(&q, &is_first);
+    dr_sql_add_where(&q.text, w->spec.where);
+    *out = dr_sql_number(&q, " ORDER BY %s LIMIT %d) drover_first GROUP BY %s) drover_equal",
+                         columns.data, SAMPLE_ROWS, columns.data) > EQUAL_ROWS_MAX;
+    return q.rc;
 }
 
 /* Leaves the table's key for another index. The key's end still keeps later rows out. */
@@ -391,13 +393,8 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
 }
 
 /* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
-static enum dr_code try_listing(struct sql_store *s, struct facts *f, struct dr_err *err)
+static enum dr_code list_by(struct facts *f, const struct sql_store_index *x, struct dr_err *err)
 {
-    const struct sql_store_index *x = NULL;
-    DR_TRY(sql_store_find_listing(s, &f->walk, &x, err));
-    if (x == NULL) {
-        return DR_OK;
-    }
     sql_store_walk_listed(&f->walk, x);
     f->serves = true;
     f->is_unique = false;
@@ -421,12 +418,12 @@ static enum dr_code forbid_sorting(struct sql_store *s, struct facts *f, uint64_
     return explain_both(s, f, err);
 }
 
-/* The table's key is the fastest way while many rows match; otherwise look for an index. */
+/* Chooses between the table's key and an index that serves the expression. */
 static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_arena *a,
                                 struct dr_collection *c, struct dr_err *err)
 {
     struct sql_store_walk *w = &f->walk;
-    const struct sql_store_index *serving = NULL;
+    struct choice other = {0};
     f->has_own_last = w->spec.last.parts > 0;
     bool is_key_given = w->spec.key_count > 0 || f->has_own_last;
     DR_TRY(w->spec.written == NULL ? DR_OK : sql_store_fix_moment(s, w, a, &f->moment, err));
@@ -435,24 +432,29 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
         f->explained =
             (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
-        return count_all(s, f, c, err);
+        return count_rows(s, f, true, c, err);
     }
     DR_TRY(read_ends(s, f, err));
     DR_TRY(explain_both(s, f, err));
-    DR_TRY(count_all(s, f, c, err));
-    bool is_key_best =
-        !is_key_given && f->explained.uses_index && dr_sql_is_many(c->rows_matched, c->rows_total);
-    if (f->moment != NULL && w->index != NULL && !is_key_best) {
-        DR_TRY(find_serving(s, w, is_key_given, &serving, err));
+    if (f->moment != NULL && w->index != NULL) {
+        DR_TRY(find_serving(s, w, is_key_given, &other, err));
     }
-    if (serving != NULL && serving != w->index) {
-        DR_TRY(change_index(s, f, serving, err));
+    const bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
+    if (f->moment != NULL && other.serving == NULL && may_list) {
+        DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
-    f->serves = serving != NULL;
-    bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
-    if (f->moment != NULL && !is_key_best && !f->serves && may_list) {
-        DR_TRY(try_listing(s, f, err));
+    DR_TRY(count_rows(s, f, w->spec.is_slice || other.serving != NULL || other.listing != NULL, c,
+                      err));
+    bool is_key_best = false;
+    if (!is_key_given && f->explained.uses_index &&
+        dr_sql_is_many(c->rows_matched, c->rows_total)) {
+        DR_TRY(prefer_key(s, w, &other, &is_key_best, err));
     }
+    f->serves = !is_key_best && other.serving != NULL;
+    if (f->serves && other.serving != w->index) {
+        DR_TRY(change_index(s, f, other.serving, err));
+    }
+    DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
     if (!f->explained.uses_index && !f->serves) {
         sql_store_warn(&f->warning,

@@ -1,138 +1,245 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erases a batch without reading it first: DELETE ... RETURNING, archive, COMMIT.
+/* Erases a batch without reading it first: DELETE ... RETURNING, archive, COMMIT. For a mask, and
+ * on MySQL, SELECT ... FOR UPDATE reads the rows, which are then changed by their keys.
  *
- * A window of n consecutive values of an integer key holds at most n rows, so windows as wide as
- * the rest of the budget fill a batch without ever exceeding it. That pays while the selected rows
- * lie close together. Elsewhere, and where rows are locked, the caller scans. */
+ * A batch is a span of one column of the walk's order, with equal values in the columns before it.
+ * A query that locks nothing finds where the span ends, mostly in the index alone. If more rows
+ * have one value than fit into a batch, the next column divides them.
+ *
+ * Where rows are locked, and after any other failure, the caller scans. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/fault.h"
-#include "base/words.h"
 #include "sql/text/sqltext.h"
+#include "sql/walk/sight.h"
 
-enum {
-    FIRST_WINDOW = 32, /* without an archive, so that few keys are returned */
-    WINDOWS_MAX = 32,
-    DENSE_ONE_IN = 8,     /* end the batch when fewer keys match */
-    FULL_BUT_ONE_IN = 16, /* a batch this close to its limit is full */
-    BACK_OFF_BATCHES = 8,
-    BLOCK_BYTES = 4096,
-};
+enum { ROWS_MIN = 33, SPANS_MAX = 16, BACK_OFF_BATCHES = 8, BLOCK_BYTES = 4096 };
 
 struct taking {
     struct sql_store_change change;
     struct dr_take *take;
-    int64_t at;            /* everything up to this key is deleted */
-    int64_t last;          /* the walk ends with this key */
-    uint32_t key_position; /* among the returned columns */
     uint64_t rows_max;
-    uint64_t rows;
+    uint32_t key_at[DR_KEY_PARTS_MAX]; /* among the returned columns */
+    bool returns_key;                  /* in columns of its own, in front of the archived ones */
+    struct sql_store_place place;      /* where the span begins */
+    bool is_inside;                    /* the span has all values of the place, and divides them */
+    struct dr_value end;               /* the first value after the span */
+    bool has_end;
 };
 
-static bool has_integer_key(const struct sql_store_table *t)
-{
-    const struct sql_store_column *key = &t->column[t->key[0]];
-    return t->key_count == 1 && key->class == SQL_STORE_INT && !key->is_bool &&
-           !key->is_generated && !dr_starts_with(key->type, "year");
-}
-
-/* A subquery or a list of keys would be evaluated again for every window. */
+/* InnoDB would lock the rows that a subquery reads. Under row security, DELETE would silently pass
+ * over the rows that this login may only read. */
 static bool is_plain(const struct sql_store_change *c)
 {
+    const struct sql_store *s = c->store;
     const struct sql_store_table *t = c->table;
-    const char *where = c->walk.spec.where;
-    return c->walk.is_by_key && has_integer_key(t) && sql_store_can_delete_first(c->store, t) &&
-           t->epoch == c->range->epoch && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE) &&
-           !t->described->has_hidden_cascade && t->child_count == 0 && !c->walk.spec.is_slice &&
-           sql_store_may_delete_by_expression(c) &&
-           (where == NULL || !dr_sql_has_name(where, "select")) &&
-           (t->legal.held == NULL || !sql_store_has_subquery(&c->walk));
+    const bool is_mask = c->range->mask != NULL;
+    return c->walk.index != NULL && !c->walk.is_listed && t->key_count > 0 && t->is_transactional &&
+           (sql_store_can_delete_first(s, t) || (s->info->is_mysql && s->info->version >= 80001)) &&
+           t->epoch == c->range->epoch &&
+           !dr_sql_table_fires(t->described, is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE) &&
+           (is_mask || (!t->described->has_hidden_cascade && t->child_count == 0 &&
+                        sql_store_may_delete_by_expression(c))) &&
+           !t->described->may_hide_rows && (s->is_pg || !sql_store_has_subquery(&c->walk));
 }
 
-static bool plan_windows(struct taking *x)
+static bool locks_first(const struct sql_store_change *c)
 {
-    const struct dr_budget *budget = x->take->budget;
-    const struct dr_cursor *from = x->take->from;
-    struct dr_err ignored = {0}; /* the scan reports a damaged cursor */
-    struct dr_value at = {0};
-    uint32_t count = 0;
-    if (!is_plain(&x->change) ||
-        dr_values_decode(from->data, from->len, &at, 1, &count, &ignored) != DR_OK || count != 1 ||
-        at.type != DR_V_INT) {
+    return c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table);
+}
+
+/* A pass begins with a scan, because after the first one there is seldom anything left. The scan
+ * also reports a damaged cursor. */
+static bool plan_take(struct taking *x)
+{
+    const struct sql_store_change *c = &x->change;
+    const struct sql_store_table *t = c->table;
+    if (!is_plain(c) || (x->take->from->len == 0 && !c->walk.spec.is_slice) ||
+        sql_store_place_read(&c->walk, x->take->from, &x->place, NULL) != DR_OK) {
         return false;
     }
-    x->at = at.i;
-    x->last = INT64_MAX;
-    struct dr_bound *last = &x->change.walk.spec.last;
-    if (last->parts == 1 && last->part[0].type == DR_V_INT) {
-        x->last = last->part[0].i;
-        last->parts = 0; /* the windows end there, which saves a comparison for every row */
+    x->rows_max = x->take->budget->items_max < INT32_MAX ? x->take->budget->items_max : INT32_MAX;
+    x->is_inside = x->place.count == 0;
+    x->returns_key = !c->has_values;
+    for (uint32_t k = 0; k < t->key_count; k++) {
+        x->returns_key |= !sql_store_is_archived_plainly(&t->column[t->key[k]]);
     }
-    x->rows_max = budget->items_max < INT32_MAX ? budget->items_max : INT32_MAX;
-    if (budget->with_values) {
-        const struct sql_store_column *key = &x->change.table->column[x->change.table->key[0]];
-        if (!sql_store_is_archived_plainly(key)) {
-            return false;
-        }
-        x->key_position = key->archived_at;
-        uint64_t row_bytes = x->change.table->row_bytes;
-        uint64_t fit = budget->bytes_max / row_bytes / 4 * 3;
-        x->rows_max = fit < x->rows_max ? fit : x->rows_max;
+    for (uint32_t k = 0; k < t->key_count; k++) {
+        x->key_at[k] = x->returns_key ? k : t->column[t->key[k]].archived_at;
     }
-    return x->at < x->last && x->rows_max > FIRST_WINDOW;
+    return x->rows_max >= ROWS_MIN;
 }
 
+/* ---- spans ---- */
+
+/* Which column of the order varies in the span. */
+static uint32_t level_of(const struct taking *x)
+{
+    return x->is_inside ? x->place.count : x->place.count - 1;
+}
+
+static const struct sql_store_column *span_column(const struct taking *x)
+{
+    return sql_store_ref(&x->change.walk, level_of(x));
+}
+
+/* Returns false, and adds nothing, if the span must be empty. */
+static bool add_start(const struct taking *x, struct dr_sql_script *q, bool *is_first)
+{
+    const struct sql_store_walk *w = &x->change.walk;
+    for (uint32_t i = 0; x->is_inside && i < x->place.count; i++) {
+        sql_store_add_and(q, is_first);
+        sql_store_add_equal(q, sql_store_ref(w, i), &x->place.at[i]);
+    }
+    return x->is_inside || sql_store_add_behind(q, w, &x->place, 0, is_first);
+}
+
+static enum dr_code keep_end(void *arg, const struct dr_value *value, uint32_t count,
+                             struct dr_err *err)
+{
+    struct taking *x = arg;
+    sql_store_copy_value(x->change.arena, value, &x->end);
+    x->has_end = true;
+    return DR_OK;
+}
+
+/* It leaves out the bounds on the table's key, which the index may not hold. That can only make the
+ * span shorter. */
+static enum dr_code find_end(struct taking *x, struct dr_err *err)
+{
+    struct sql_store_walk w = x->change.walk;
+    bool is_first = true;
+    w.spec.last.parts = w.spec.last.parts > 0;
+    w.spec.last_row.parts = 0;
+    x->has_end = false;
+    if (w.spec.is_slice && x->rows_max >= DR_PURGE_SLICE_KEYS_MAX) {
+        return DR_OK;
+    }
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(x->change.store, &w, err);
+    q.must_not_sort = w.spec.must_not_sort;
+    dr_str_add(&q.text, "SELECT ");
+    sql_store_add_read(&q, span_column(x));
+    sql_store_add_from(&q, &w);
+    if (!add_start(x, &q, &is_first)) {
+        return DR_OK;
+    }
+    sql_store_add_selection(&q, &w, &is_first);
+    return dr_sql_each(&q, keep_end, x, " ORDER BY %s LIMIT 1 OFFSET %" PRIu64,
+                       span_column(x)->quoted, x->rows_max);
+}
+
+/* More rows than were counted have come into the span, or they are larger than expected. */
 static enum dr_code keep_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
     struct taking *x = arg;
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
+    struct dr_value key[DR_KEY_PARTS_MAX];
     dr_str_clear(&c->key_text);
     dr_str_clear(&c->text);
-    dr_values_encode(value + x->key_position, 1, &c->key_text);
-    if (c->has_values) {
-        dr_values_encode(value, c->table->archived_count, &c->text);
+    for (uint32_t k = 0; k < c->table->key_count; k++) {
+        key[k] = value[x->key_at[k]];
     }
-    if (batch->bytes + c->key_text.len + c->text.len > x->take->budget->bytes_max) {
+    dr_values_encode(key, c->table->key_count, &c->key_text);
+    if (c->has_values) {
+        dr_values_encode(value + (x->returns_key ? c->table->key_count : 0),
+                         c->table->archived_count, &c->text);
+    }
+    if (batch->count == x->rows_max ||
+        batch->bytes + c->key_text.len + c->text.len > x->take->budget->bytes_max) {
         return DR_STOPPED;
     }
-    x->rows++;
     return dr_batch_add(batch, c->key_text.data, c->key_text.len,
                         c->has_values ? c->text.data : NULL, c->text.len, err);
 }
 
-/* Without an archive only the first rows return their keys: after a lost COMMIT they tell what
- * became of all. */
-static enum dr_code delete_window(struct taking *x, int64_t width, struct dr_err *err)
+static void add_returned(struct taking *x, struct dr_sql_script *q)
+{
+    if (x->returns_key) {
+        sql_store_add_looked_columns(&x->change, q);
+    } else {
+        sql_store_add_archived(q, x->change.table);
+    }
+}
+
+static enum dr_code take_span(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
-    const char *key = c->table->column[c->table->key[0]].quoted;
-    const char *param = c->store->is_pg ? "?::bigint" : "?";
-    bool is_first = false;
-
+    bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
-    sql_store_add_delete(c, &q);
-    dr_str_addf(&q.text, " WHERE %s > %s AND %s <= %s", key, param, key, param);
-    dr_sql_bind_int(&q, x->at);
-    x->at += width;
-    dr_sql_bind_int(&q, x->at);
-    sql_store_add_selection(&q, &c->walk, &is_first);
-    sql_store_add_delete_order(&q, c->table, x->rows_max);
-    if (c->has_values || x->rows == 0) {
-        dr_str_add(&q.text, " RETURNING ");
-        if (c->has_values) {
-            sql_store_add_archived(&q, c->table);
-        } else {
-            sql_store_add_read_key(&q, c->table);
-        }
-        return dr_sql_send(&q, keep_row, x);
+    if (locks_first(c)) {
+        dr_str_add(&q.text, "SELECT ");
+        add_returned(x, &q);
+        sql_store_add_from(&q, &c->walk);
+    } else {
+        sql_store_add_delete(c, &q);
     }
-    DR_TRY(dr_sql_send(&q, NULL, NULL));
-    x->rows += q.count;
+    if (!add_start(x, &q, &is_first)) {
+        return DR_OK;
+    }
+    if (x->has_end) {
+        sql_store_add_and(&q, &is_first);
+        sql_store_add_less(&q, span_column(x), &x->end, false);
+    }
+    sql_store_add_selection(&q, &c->walk, &is_first);
+    if (!q.is_pg) { /* this makes a DELETE follow the index, and one extra row reveals an excess */
+        sql_store_add_order(&q, &c->walk, false);
+        dr_str_addf(&q.text, " LIMIT %" PRIu64, x->rows_max + 1);
+    }
+    if (locks_first(c)) {
+        return dr_sql_each(&q, keep_row, x, " FOR UPDATE NOWAIT");
+    }
+    dr_str_add(&q.text, " RETURNING ");
+    add_returned(x, &q);
+    return dr_sql_send(&q, keep_row, x);
+}
+
+/* Moves the place past the span. After an empty span, its end may be a value with many rows. */
+static void leave_span(struct taking *x)
+{
+    struct sql_store_place *p = &x->place;
+    const uint32_t level = level_of(x);
+    const bool has_nulls_left = x->change.store->is_pg && span_column(x)->is_nullable &&
+                                !x->is_inside && (p->is_before || p->at[level].type != DR_V_NULL);
+    p->is_before = x->has_end || has_nulls_left;
+    p->count = level + p->is_before;
+    p->at[level] = x->has_end ? x->end : (struct dr_value){.type = DR_V_NULL};
+    x->is_inside = p->is_before && p->count < x->change.walk.ref_count;
+}
+
+/* Without an end, the DELETE of a walk that its expression does not bound would go through all the
+ * rest of the table. InnoDB locks each row that it passes. */
+static bool is_bounded(const struct taking *x)
+{
+    const char *where = x->change.walk.spec.where;
+    return x->has_end || level_of(x) > 0 ||
+           (where != NULL && dr_sql_has_name(where, span_column(x)->name));
+}
+
+/* Ends with the first span that has rows. DR_BUSY if they lie far apart. */
+static enum dr_code take_next(struct taking *x, struct dr_err *err)
+{
+    const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)(x->take->budget->ms_max / 2);
+    struct dr_batch *batch = x->take->batch;
+    for (int i = 0; i < SPANS_MAX && batch->count == 0 && !batch->is_end; i++) {
+        DR_TRY(find_end(x, err));
+        if (dr_mono_now() > until) {
+            return DR_BUSY;
+        }
+        if (!is_bounded(x)) {
+            break;
+        }
+        DR_TRY(take_span(x, err));
+        leave_span(x);
+        batch->is_end = x->place.count == 0;
+    }
     return DR_OK;
 }
+
+/* ---- the transaction ---- */
 
 /* Locks the definition and checks it first: after a change of engine a DELETE could not be undone.
  */
@@ -143,54 +250,48 @@ static enum dr_code hold_definition(struct sql_store_change *c, struct dr_err *e
     return sql_store_check_epoch(c, err);
 }
 
-/* DR_STOPPED when there was nothing to delete nearby. */
-static enum dr_code delete_windows(struct taking *x, struct dr_err *err)
+static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
-    dr_mono_ms started = dr_mono_now();
-    uint64_t keys = 0;
-    bool is_pg = x->change.store->is_pg;
-    DR_TRY(is_pg ? sql_store_limit_lock_waits(x->change.store, err)
-                 : hold_definition(&x->change, err));
-    for (int i = 0; i < WINDOWS_MAX && x->at < x->last; i++) {
-        uint64_t width = x->rows_max - x->rows;
-        if (!x->change.has_values && x->rows == 0 && keys + FIRST_WINDOW < width) {
-            width = keys + FIRST_WINDOW;
-        }
-        uint64_t keys_left = (uint64_t)x->last - (uint64_t)x->at;
-        width = width < keys_left ? width : keys_left;
-        DR_TRY(delete_window(x, (int64_t)width, err));
-        keys += width;
-        if (x->rows_max - x->rows <= x->rows_max / FULL_BUT_ONE_IN) {
-            x->take->batch->looked = x->rows_max;
-            break;
-        }
-        if (keys >= x->rows_max && x->rows * DENSE_ONE_IN < keys) {
-            x->change.store->takes_skipped = BACK_OFF_BATCHES;
-            break;
-        }
-        if ((uint64_t)(dr_mono_now() - started) >= x->take->budget->ms_max) {
-            break;
-        }
+    struct sql_store_change *c = &x->change;
+    const struct dr_batch *batch = x->take->batch;
+    c->batch = batch;
+    DR_TRY(sql_store_decode_keys(c, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
+        c->state[i] = SQL_STORE_SAME;
     }
-    if (x->rows == 0) {
-        return DR_STOPPED;
+    DR_TRY(sql_store_change_same(c, c->sorted, batch->count, err));
+    for (uint64_t i = 0; i < batch->count; i++) {
+        DR_TRY(batch->item[i].has_stayed ? DR_CONFLICT : DR_OK);
     }
-    return is_pg ? sql_store_check_epoch(&x->change, err) : DR_OK;
+    return DR_OK;
+}
+
+static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
+{
+    struct sql_store_change *c = &x->change;
+    struct dr_batch *batch = x->take->batch;
+    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, err) : hold_definition(c, err));
+    DR_TRY(take_next(x, err));
+    if (batch->count == 0) {
+        return DR_OK;
+    }
+    DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
+    DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
+    DR_TRY(locks_first(c) ? change_locked(x, err) : DR_OK);
+    if (batch->is_end) {
+        DR_TRY(dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err));
+    }
+    return sql_store_place_write(&c->walk, &x->place, &batch->after) ? DR_OK : DR_UNSUPPORTED;
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
-    dr_str_clear(&c->key_text);
-    dr_values_encode(&(struct dr_value){.type = DR_V_INT, .i = x->at}, 1, &c->key_text);
-    batch->after.len = (uint32_t)c->key_text.len;
-    memcpy(batch->after.data, c->key_text.data, c->key_text.len);
-    if (c->has_values) {
-        c->table->row_bytes = batch->bytes / batch->count + 1;
-        DR_TRY(sql_store_set_schema(c->store, c->table, batch, err));
-    }
-    x->take->count = x->rows;
+    c->table->was_walked = batch->is_end;
+
+    x->take->count = batch->count;
+    x->take->is_full = x->has_end;
     DR_TRY(dr_fault_pass("store.sql.take.deleted", err));
     return x->take->before_commit(x->take->arg, err);
 }
@@ -200,12 +301,12 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     struct sql_store_change *c = &x->change;
     DR_TRY(dr_sqldb_begin(c->store->db, err));
     sql_store_remember_table(c->store, c->range->collection);
-    enum dr_code rc = delete_windows(x, err);
-    if (rc == DR_OK) {
+    const enum dr_code rc = delete_batch(x, err);
+    if (rc == DR_OK && x->take->batch->count > 0) {
         return sql_store_end_change(c, hand_over(x, err), err);
     }
     dr_sqldb_rollback(c->store->db);
-    c->store->takes_skipped = BACK_OFF_BATCHES;
+    c->store->takes_skipped = rc == DR_OK ? 0 : BACK_OFF_BATCHES;
     if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
         return rc;
     }
@@ -224,20 +325,17 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
         s->takes_skipped--;
         return DR_OK;
     }
-    if (take->from->len == 0 || r->access != DR_BY_SCAN || r->mask != NULL) {
+    if (r->access != DR_BY_SCAN) {
         return DR_OK;
     }
     c->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc = sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;
-    /* With an archive it builds on what a scan has found out about the table. Under row security,
-     * DELETE would silently pass over the rows that this login may only read. */
-    bool is_ready = rc == DR_OK && !c->table->described->may_hide_rows &&
-                    (!c->has_values || c->table->row_bytes > 0);
-    if (is_ready && c->has_values) {
+    const bool is_planned = rc == DR_OK && plan_take(&x);
+    if (is_planned && c->has_values) {
         rc = sql_store_select_restorable(s, &c->walk, err);
     }
-    if (is_ready && rc == DR_OK && plan_windows(&x)) {
+    if (is_planned && rc == DR_OK) {
         rc = take_batch(&x, err);
     }
     sql_store_change_fini(c);

@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Chooses the order of a walk, and scans and counts in it. A scan continues after the values of the
- * last row, never by OFFSET, so that a batch costs what it reads.
- *
- * "After (1, 2, 3)" in the order (a, b, c) is three ranges of the index, one after the other: a = 1
- * AND b = 2 AND c > 3, then a = 1 AND b > 2, then a > 1. Each is a query of its own, because an OR
- * of all three makes planners read everything between the first and the last. Comparisons are left
- * to the server on both sides, so that the order is the column's own collation. NULL sorts first in
- * MariaDB and last in PostgreSQL, as in their indexes. */
+ * last row, never by OFFSET, so that a batch costs what it reads (place.c). */
 #include <assert.h>
 #include <inttypes.h>
 #include <string.h>
@@ -241,29 +235,6 @@ void sql_store_add_and(struct dr_sql_script *q, bool *is_first)
     *is_first = false;
 }
 
-static const struct sql_store_column *ref_column(const struct sql_store_walk *w, uint32_t part)
-{
-    return &w->table->column[w->ref[part]];
-}
-
-static void add_less(struct dr_sql_script *q, const struct sql_store_column *c,
-                     const struct dr_value *v, bool or_equal)
-{
-    if (v->type == DR_V_NULL) {
-        dr_str_addf(&q->text,
-                    q->is_pg ? (or_equal ? "1 = 1" : "%s IS NOT NULL")
-                             : (or_equal ? "%s IS NULL" : "1 = 0"),
-                    c->quoted);
-        return;
-    }
-    bool may_be_null = !q->is_pg && c->is_nullable;
-    if (may_be_null) {
-        dr_str_addf(&q->text, "(%s IS NULL OR ", c->quoted);
-    }
-    sql_store_add_compare(q, c, or_equal ? "<=" : "<", v);
-    dr_str_add(&q->text, may_be_null ? ")" : "");
-}
-
 /* Up to the last key: a <= 1 AND (a < 1 OR (a = 1 AND b <= 2)). */
 static void add_last(struct dr_sql_script *q, const struct sql_store_table *t, const int *column,
                      const struct dr_bound *last)
@@ -271,12 +242,12 @@ static void add_last(struct dr_sql_script *q, const struct sql_store_table *t, c
     uint32_t open = 0;
     for (uint32_t i = 0; i < last->parts; i++) {
         const struct sql_store_column *c = &t->column[column[i]];
-        add_less(q, c, &last->part[i], true);
+        sql_store_add_less(q, c, &last->part[i], true);
         if (i + 1 == last->parts) {
             break;
         }
         dr_str_add(&q->text, " AND (");
-        add_less(q, c, &last->part[i], false);
+        sql_store_add_less(q, c, &last->part[i], false);
         dr_str_add(&q->text, " OR (");
         sql_store_add_equal(q, c, &last->part[i]);
         dr_str_add(&q->text, " AND ");
@@ -318,37 +289,10 @@ void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_wal
     dr_sql_legal_add(&w->table->legal, &q->text, is_first);
 }
 
-bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
-                          const struct dr_value *at, uint32_t number, bool *is_first)
-{
-    assert(number < w->ref_count);
-    uint32_t equal = w->ref_count - 1 - number;
-    const struct sql_store_column *c = ref_column(w, equal);
-    if (at[equal].type == DR_V_NULL && q->is_pg) {
-        return false; /* NULL sorts last */
-    }
-    for (uint32_t i = 0; i < equal; i++) {
-        sql_store_add_and(q, is_first);
-        sql_store_add_equal(q, ref_column(w, i), &at[i]);
-    }
-    sql_store_add_and(q, is_first);
-    if (at[equal].type == DR_V_NULL) {
-        dr_str_addf(&q->text, "%s IS NOT NULL", c->quoted);
-        return true;
-    }
-    bool may_be_null = q->is_pg && c->is_nullable;
-    dr_str_add(&q->text, may_be_null ? "(" : "");
-    sql_store_add_compare(q, c, ">", &at[equal]);
-    if (may_be_null) {
-        dr_str_addf(&q->text, " OR %s IS NULL)", c->quoted);
-    }
-    return true;
-}
-
 void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_addf(&q->text, "%s%s%s", i == 0 ? " ORDER BY " : ", ", ref_column(w, i)->quoted,
+        dr_str_addf(&q->text, "%s%s%s", i == 0 ? " ORDER BY " : ", ", sql_store_ref(w, i)->quoted,
                     is_down ? " DESC" : "");
     }
 }
@@ -424,8 +368,7 @@ struct scan {
     struct dr_batch *batch;
     struct dr_arena *arena;
     struct sql_store_walk walk;
-    struct dr_value at[2 * DR_KEY_PARTS_MAX];
-    uint32_t at_count;
+    struct sql_store_place place;
     uint32_t stored;                /* archived columns in the result, first */
     int more[3 * DR_KEY_PARTS_MAX]; /* result columns behind them */
     uint32_t more_count;
@@ -555,7 +498,7 @@ static enum dr_code read_rows(struct scan *c, struct dr_sql_script *q, bool is_f
 static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     struct dr_batch *b = c->batch;
-    uint32_t ranges = c->at_count > 0 ? c->walk.ref_count : 1;
+    uint32_t ranges = sql_store_place_ranges(&c->place);
     b->is_end = true;
     for (uint32_t i = 0; b->is_end && i < ranges; i++) {
         bool is_first = true;
@@ -563,7 +506,7 @@ static enum dr_code scan_ranges(struct scan *c, const struct dr_cursor *from, st
         q.must_not_sort = c->walk.spec.must_not_sort;
         add_select(c, &q);
         sql_store_add_from(&q, &c->walk);
-        if (c->at_count == 0 || sql_store_add_behind(&q, &c->walk, c->at, i, &is_first)) {
+        if (sql_store_add_behind(&q, &c->walk, &c->place, i, &is_first)) {
             sql_store_add_selection(&q, &c->walk, &is_first);
             DR_TRY(read_rows(c, &q, is_first, &b->is_end));
         }
@@ -585,15 +528,15 @@ static enum dr_code fill_list(void *arg, struct dr_key_list *list, struct dr_err
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, w, err);
     for (uint32_t i = 0; i < w->ref_count; i++) {
         dr_str_add(&q.text, i == 0 ? "SELECT " : ", ");
-        sql_store_add_read(&q, ref_column(w, i));
+        sql_store_add_read(&q, sql_store_ref(w, i));
     }
     sql_store_add_from(&q, w);
     sql_store_add_selection(&q, w, &is_first);
-    if (c->at_count > 0) {
+    if (c->place.count > 0) {
         sql_store_add_and(&q, &is_first);
-        for (uint32_t i = 0; i < w->ref_count; i++) {
+        for (uint32_t i = 0; i < sql_store_place_ranges(&c->place); i++) {
             dr_str_add(&q.text, i == 0 ? "(TRUE" : " OR TRUE");
-            bool is_possible = sql_store_add_behind(&q, w, c->at, i, &is_first);
+            bool is_possible = sql_store_add_behind(&q, w, &c->place, i, &is_first);
             dr_str_add(&q.text, is_possible ? "" : " AND FALSE");
         }
         dr_str_addc(&q.text, ')');
@@ -633,31 +576,9 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     return DR_OK;
 }
 
-static enum dr_code read_position(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
-{
-    const struct sql_store_walk *w = &c->walk;
-    if (from == NULL || from->len == 0 || w->table->key_count == 0) {
-        return DR_OK;
-    }
-    enum dr_code rc =
-        dr_values_decode(from->data, from->len, c->at, w->ref_count, &c->at_count, err);
-    bool is_good = rc == DR_OK && c->at_count == w->ref_count;
-    for (uint32_t i = 0; is_good && i < c->at_count; i++) {
-        enum dr_value_type type = c->at[i].type;
-        is_good = type != DR_V_MIN && type != DR_V_MAX && type != DR_V_TAGGED &&
-                  (type != DR_V_NULL || ref_column(w, i)->is_nullable);
-    }
-    return is_good ? DR_OK
-                   : dr_fail(err, DR_CORRUPT,
-                             "%s: the cursor is damaged or belongs to another walk; start the "
-                             "range from its beginning",
-                             c->range->collection);
-}
-
 static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, struct dr_err *err)
 {
     struct sql_store_table *t = c->walk.table;
-    c->at_count = 0;
     c->more_count = 0;
     bool has_rows = c->budget->with_values || t->key_count == 0;
     if (c->budget->with_values) {
@@ -670,7 +591,7 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
     for (uint32_t i = 0; i < c->walk.ref_count; i++) {
         c->ref_at[i] = select_column(c, c->walk.ref[i]);
     }
-    return read_position(c, from, err);
+    return sql_store_place_read(&c->walk, from, &c->place, err);
 }
 
 /* A pass that follows a complete one usually finds nothing. Without columns and order the server
@@ -691,8 +612,8 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     bool is_end = false;
     DR_TRY(sql_store_walk_plan_current(c->store, c->range, c->arena, &c->walk, err));
     DR_TRY(prepare_scan(c, from, err));
-    if (c->at_count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
-        !c->walk.checks_references) {
+    if (c->place.count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
+        !c->walk.checks_references && !c->walk.spec.is_slice) {
         DR_TRY(check_empty(c, &is_end, err));
     }
     struct dr_batch *b = c->batch;

@@ -22,3 +22,6 @@ void plan_print_line(struct dr_str *out, const char *head, const char *text);
  * "about 1,234" for a share, and "unknown" where there is nothing to go by. */
 void plan_print_estimate(const struct dr_plan *p, uint64_t n, bool is_known, struct dr_str *out);
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out);
+
+/* "about " if the number of all items is an estimate; otherwise "". */
+const char *plan_about_total(const struct dr_plan *p);

@@ -233,7 +233,8 @@ static void add_totals(const struct dr_plan *p, struct dr_str *out)
                 p->step_count == 1 ? "" : "s");
     plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
     if (p->part_count > 0) {
-        dr_str_addf(out, " of %s", dr_human_count(p->total, number, sizeof number));
+        dr_str_addf(out, " of %s%s", plan_about_total(p),
+                    dr_human_count(p->total, number, sizeof number));
     }
     dr_str_addf(out, " %s to %s\n", say->items, say->verb);
     if (p->part_count > 0 && p->estimated == 0 && p->is_estimate_known) {
@@ -260,4 +261,14 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
     DR_TRY(add_steps(p, steps_max, out, err));
     add_totals(p, out);
     return DR_OK;
+}
+
+const char *plan_about_total(const struct dr_plan *p)
+{
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        if (p->part[i]->surveyed != NULL && p->part[i]->surveyed->is_total_estimated) {
+            return "about ";
+        }
+    }
+    return "";
 }

@@ -46,7 +46,8 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
     dr_str_addf(out, "%s ", r->kind->say.verb);
     plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
     if (p->total > 0) {
-        dr_str_addf(out, " of %s", dr_human_count(p->total, text, sizeof text));
+        dr_str_addf(out, " of %s%s", plan_about_total(p),
+                    dr_human_count(p->total, text, sizeof text));
     }
     dr_str_addf(out, " %s in ", strcmp(items, "items") == 0 ? nouns->items : items);
     if (p->part_count == 1) {

@@ -119,6 +119,11 @@ void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate)
     thread_gate = gate;
 }
 
+const struct dr_sqldb_gate *dr_sqldb_gate(void)
+{
+    return thread_gate;
+}
+
 static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
 {
     const struct dr_sqldb_gate *gate = thread_gate;
@@ -536,6 +541,11 @@ static _Thread_local const struct dr_sqldb_fence *thread_fence;
 void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
 {
     thread_fence = fence;
+}
+
+const struct dr_sqldb_fence *dr_sqldb_fence(void)
+{
+    return thread_fence;
 }
 
 void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state)

@@ -61,11 +61,21 @@ void dr_sqldb_spare_close(bool takes_all)
 
 /* Reading changes nothing in a session. On PostgreSQL a rollback also takes back settings and
  * temporary tables, and whatever triggers have done. */
+static _Atomic uint64_t sent[DR_SQL_DIALECTS];
+
+uint64_t dr_sqldb_own_activity(enum dr_dialect dialect)
+{
+    return sent[dialect];
+}
+
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction)
 {
     static const char *const reading[] = {
         "SELECT", "WITH", "EXPLAIN", "SHOW", "START TRANSACTION", "ROLLBACK", NULL};
     static const char *const lasting[] = {"COMMIT", "PREPARE", NULL};
+    static const char *const beginning[] = {"START", "SAVEPOINT", NULL};
+    const enum dr_dialect dialect = spare->info.dialect;
+    sent[dialect] += dialect != DR_SQL_POSTGRES || dr_sql_begins_with(sql, beginning);
     while (dr_starts_with(sql, "--") && strchr(sql, '\n') != NULL) {
         sql = strchr(sql, '\n') + 1;
     }

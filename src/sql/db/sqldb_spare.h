@@ -24,6 +24,10 @@ void dr_sqldb_lend(bool is_on);
  * Change no setting of the session but the time zone, and give it back with dr_sqldb_close. */
 DR_MUST enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, struct dr_err *err);
 
+/* How many statements all connections of this process have sent to such servers. For PostgreSQL,
+ * only those that begin a transaction or a savepoint. */
+uint64_t dr_sqldb_own_activity(enum dr_dialect dialect);
+
 /* ---- for sqldb.c ---- */
 
 enum { SQLDB_PREPARED_MAX = 32 };

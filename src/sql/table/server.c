@@ -5,6 +5,7 @@
 #include <text/sql/table/catalog/mariadb_zoned_index.sql.h>
 
 #include "base/array.h"
+#include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table_private.h"
 
@@ -13,7 +14,7 @@ enum { MARIADB_SHOWS_TRIGGERS = 101119 }; /* without the privilege TRIGGER */
 static void take_storage(struct sql_reading *r, const struct dr_value *v)
 {
     struct dr_sql_table *t = r->table;
-    t->rows_estimate = v[0].type == DR_V_INT ? v[0].i : -1;
+    t->rows_estimate = v[0].type == DR_V_NULL ? -1 : dr_sql_int(&v[0]);
     t->bytes = v[1].type == DR_V_INT ? (uint64_t)v[1].i : 0;
     t->has_foreign_partition = sql_table_is_true(&v[2]);
     t->has_unreadable_column = sql_table_is_true(&v[3]);

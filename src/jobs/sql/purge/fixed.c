@@ -103,7 +103,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
-    s->asks_extent = c->selected != DR_EXTENT_COUNTED;
+    s->asks_extent = c->selected != DR_EXTENT_COUNTED || c->is_total_estimated;
     DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     const enum dr_code rc = dr_sql_selection_fix(db, s, r->slices, r->arena, &p->fixed, err);
     dr_sqldb_close(db);
@@ -123,6 +123,12 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     }
     c->rows_matched = p->fixed.rows;
     c->selected = p->fixed.extent;
+    if (c->is_total_estimated && c->selected != DR_EXTENT_UNKNOWN) {
+        c->is_total_estimated = c->selected == DR_EXTENT_PART;
+        const uint64_t least = c->rows_matched + c->is_total_estimated;
+        c->rows_total = c->is_total_estimated && c->rows_total > least ? c->rows_total : least;
+        c->selected = DR_EXTENT_COUNTED;
+    }
     return guard_fixed(r, c, err);
 }
 
@@ -195,8 +201,9 @@ static enum dr_code survey_slice(const struct dr_request *r, struct dr_store *st
     DR_TRY(dr_store_survey_spec(store, spec, &sliced, err));
     const struct dr_collection *whole = (*survey)->collection;
     struct dr_collection *c = sliced->collection;
-    if (c->selected != DR_EXTENT_COUNTED) { /* that is about one slice only */
+    if (c->selected != DR_EXTENT_COUNTED || c->is_total_estimated) { /* of one slice only */
         c->selected = whole->selected;
+        c->is_total_estimated = whole->is_total_estimated;
         c->rows_total = whole->rows_total;
     }
     dr_survey_destroy(*survey);
@@ -363,7 +370,8 @@ void dr_sql_purge_tell_selection(struct dr_plan *plan)
     }
     dr_plan_add_scope(plan, "fixed keys", "those of %s rows, because %s",
                       dr_plan_count_text(plan, f->rows), f->why);
-    if (f->asked_again != NULL && plan->request->age != NULL) {
+    if (plan->request->age != NULL &&
+        (f->asked_again != NULL || plan->request->age->newest.count > 0)) {
         dr_plan_add_scope(plan, "checked again", "%s",
                           plan->request->age->newest.count > 0
                               ? "that enough newer rows are still there"

@@ -158,8 +158,8 @@ static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collectio
     const char *how = w->part.strategy == DR_BY_CHUNK_RANGE ? "many of the rows read match"
                       : w->part.strategy == DR_BY_INDEXED   ? "an index serves the expression"
                                                             : "no index serves the expression";
-    w->part.why = dr_plan_text(p, "%s: %s, %s of %s rows (%s: %s)", walk, how, matched, rows,
-                               f->dialect, f->plan);
+    w->part.why = dr_plan_text(p, "%s: %s, %s of %s%s rows (%s: %s)", walk, how, matched,
+                               c->is_total_estimated ? "about " : "", rows, f->dialect, f->plan);
     return w->part.strategy == DR_BY_FULL_SCAN ? need_consent(p, c, f, err) : DR_OK;
 }
 

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Counts the selected rows, and answers what the guards ask without counting the others. One row
+ * that stays shows that not all rows are selected, and it is usually at one end of the key. Runs on
+ * the planning thread. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "adapters/sql_server/sql_private.h"
+#include "sql/text/sqltext.h"
+
+enum { COUNTED_PER_SELECTED = 11 }; /* enough to tell whether a tenth is selected */
+
+typedef void add_terms_fn(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
+
+/* The two ends get a few seconds each. The last look may take as long as a count. */
+enum look { FROM_LAST, FROM_FIRST, ANYWHERE, LOOKS };
+
+/* False if the server gave no answer. */
+static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
+{
+    q->rc = is_brief ? dr_sql_undo_check_begin(q->db, NULL) : DR_OK;
+    *out = dr_sql_send_number(q);
+    if (is_brief) {
+        dr_sql_undo_check_end(q->db);
+    }
+    return dr_sql_ok(q);
+}
+
+/* At the ends, CASE keeps the server from estimating the terms, so that it follows the key and
+ * stops at the first row. The last look leaves it free to use any index. */
+static void write_look(struct dr_sql_script *q, const struct sql_store_walk *w, enum look look,
+                       add_terms_fn *add_terms, bool is_negated)
+{
+    const struct sql_store_table *t = w->table;
+    bool is_first = false;
+    dr_str_addf(&q->text, "SELECT 1 FROM %s WHERE %s(TRUE", t->from,
+                look != ANYWHERE ? "CASE WHEN "
+                : is_negated     ? "NOT "
+                                 : "");
+    add_terms(q, w, &is_first);
+    dr_str_addc(&q->text, ')');
+    if (look != ANYWHERE) {
+        dr_str_addf(&q->text, " THEN 1 ELSE 0 END = %d", !is_negated);
+    }
+    for (uint32_t k = 0; look != ANYWHERE && k < t->key_count; k++) {
+        dr_str_addf(&q->text, "%s%s%s", k == 0 ? " ORDER BY " : ", ", t->column[t->key[k]].quoted,
+                    look == FROM_LAST ? " DESC" : "");
+    }
+    dr_str_add(&q->text, " LIMIT 1");
+}
+
+/* DR_EXTENT_PART if a row meets the terms, or with `is_negated` if one does not. DR_EXTENT_ALL if
+ * there is no such row. */
+static enum dr_extent find_exception(struct sql_store *s, const struct sql_store_walk *w,
+                                     add_terms_fn *add_terms, bool is_negated)
+{
+    for (enum look look = w->table->key_count > 0 ? FROM_LAST : FROM_FIRST; look < LOOKS; look++) {
+        int64_t found = 0;
+        DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, NULL);
+        write_look(&q, w, look, add_terms, is_negated);
+        const bool misses_nulls = look == ANYWHERE && is_negated;
+        if (ask(&q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
+            return found != 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
+        }
+    }
+    return DR_EXTENT_UNKNOWN;
+}
+
+static enum dr_code take_counts(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
+{
+    struct dr_collection *c = arg;
+    c->rows_total = (uint64_t)dr_sql_int(&v[0]);
+    c->rows_matched = (uint64_t)dr_sql_int(&v[1]);
+    return DR_OK;
+}
+
+/* Without an index, the selection reads the whole table anyway. */
+static enum dr_code count_all(struct sql_store *s, const struct sql_store_walk *w,
+                              struct dr_collection *c, struct dr_err *err)
+{
+    bool is_first = false;
+    bool is_scan = w->spec.where == NULL ||
+                   (!w->table->is_partitioned && !dr_sql_has_name(w->spec.where, "select"));
+    for (uint32_t i = 0; is_scan && w->spec.where != NULL && i < w->table->index_count; i++) {
+        const struct dr_index *x = &w->table->index[i].shown;
+        is_scan = !x->is_partial && !dr_sql_has_name(w->spec.where, x->field[0]);
+    }
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    if (is_scan) {
+        dr_str_add(&q.text, "SELECT count(*), count(CASE WHEN TRUE");
+        sql_store_add_selection(&q, w, &is_first);
+        dr_str_addf(&q.text, " THEN 1 END) FROM %s", w->table->from);
+    } else {
+        dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM %s), count(*) FROM %s WHERE TRUE",
+                    w->table->from, w->table->from);
+        sql_store_add_selection(&q, w, &is_first);
+    }
+    return dr_sql_send(&q, take_counts, c);
+}
+
+/* PostgreSQL's planner also knows a table that has grown or was never analyzed. */
+static enum dr_code estimate_rows(struct sql_store *s, const struct sql_store_table *t,
+                                  int64_t *out, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
+    const char *plan = s->is_pg ? dr_sql_string(&q, "EXPLAIN SELECT FROM %s", t->from) : NULL;
+    const char *rows = plan == NULL ? NULL : strstr(plan, " rows=");
+    *out = rows == NULL ? t->rows_estimate : strtoll(rows + strlen(" rows="), NULL, 10);
+    return q.rc;
+}
+
+enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
+                                      bool is_narrow, struct dr_collection *c, struct dr_err *err)
+{
+    bool is_first = false;
+    int64_t estimate = 0;
+    DR_TRY(sql_store_count_held(s, w, &c->rows_held, err));
+    if (!is_narrow) {
+        return count_all(s, w, c, err);
+    }
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
+    dr_str_addf(&q.text,
+                "SELECT (SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first), count(*) "
+                "FROM %s WHERE TRUE",
+                w->table->from, DR_SMALL_ITEMS_MAX + 1, w->table->from);
+    sql_store_add_selection(&q, w, &is_first);
+    DR_TRY(dr_sql_send(&q, take_counts, c));
+    const uint64_t selected = c->rows_matched + c->rows_held;
+    if (c->rows_total <= DR_SMALL_ITEMS_MAX) {
+        return DR_OK;
+    }
+    if (selected >= c->rows_total &&
+        find_exception(s, w, sql_store_add_choice, true) != DR_EXTENT_PART) {
+        return count_all(s, w, c, err);
+    }
+    DR_TRY(estimate_rows(s, w->table, &estimate, err));
+    uint64_t least = selected < c->rows_total ? c->rows_total : selected + 1;
+    if (estimate < (int64_t)least) { /* it is out of date, and would make these rows seem many */
+
+        const uint64_t rows = dr_sql_count(
+            &q, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
+            w->table->from, COUNTED_PER_SELECTED * selected);
+        least = rows > least ? rows : least;
+    }
+    c->rows_total = estimate > (int64_t)least ? (uint64_t)estimate : least;
+    c->is_total_estimated = true;
+    return q.rc;
+}
+
+void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
+                              struct dr_collection *c)
+{
+    int64_t rows = 0;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, NULL);
+    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first",
+                w->table->from, DR_SMALL_ITEMS_MAX + 1);
+    const bool is_answered = ask(&q, false, &rows);
+    const bool is_small = is_answered && rows <= DR_SMALL_ITEMS_MAX;
+    /* The statistics include hidden rows, so they cannot show that this login sees any. */
+    const bool may_be_blind = !is_answered && w->table->described->sight != DR_SEES_ALL;
+    const int64_t estimate = may_be_blind ? 0 : w->table->rows_estimate;
+    c->rows_total = (uint64_t)(is_small || rows > estimate ? rows : estimate);
+    c->selected = !is_answered ? DR_EXTENT_UNKNOWN
+                  : rows == 0  ? DR_EXTENT_PART
+                               : find_exception(s, w, sql_store_add_choice, true);
+}
+
+static void add_childless(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first)
+{
+    sql_store_add_selection(q, w, is_first);
+    sql_store_add_unreferenced(q, w, is_first);
+}
+
+enum dr_extent sql_store_probe_referenced(struct sql_store *s, const struct sql_store_walk *w)
+{
+    const enum dr_extent extent = find_exception(s, w, add_childless, false);
+    const bool is_none_selected =
+        extent == DR_EXTENT_ALL && find_exception(s, w, sql_store_add_selection, false) == extent;
+    return is_none_selected ? DR_EXTENT_PART : extent;
+}
