@@ -165,13 +165,22 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
                                struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
-    struct dr_take take = {.budget = budget,
+    struct dr_budget own = *budget;
+    if (budget->with_values) { /* a take cannot stop at bytes_max; it could only give up */
+        const uint64_t fit = run->item_bytes == 0 ? 0 : budget->bytes_max / run->item_bytes / 4 * 3;
+        own.items_max = fit < own.items_max ? fit : own.items_max;
+    }
+    if (own.items_max == 0) {
+        dr_relay_end(run);
+        return DR_OK;
+    }
+    struct dr_take take = {.budget = &own,
                            .from = &run->cursor,
                            .before_commit = secure_batch,
                            .await_outcome = await_outcome,
                            .arg = run,
                            .batch = b};
-    enum dr_code rc = dr_store_take(run->env->session.store, &run->spec.range, &take, err);
+    enum dr_code rc = dr_relay_take(run, &take, err);
     if (rc == DR_UNKNOWN && !run->spec.with_archive && count_absent(run) == b->count) {
         run->lease->mark.done += take.count;
     }
@@ -180,6 +189,7 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
         note_erased(run, &(struct dr_tally){.erased = take.count}, report);
         report->read = b->looked > take.count ? b->looked : take.count;
         report->bytes = b->bytes;
+        report->is_full = take.is_full && own.items_max == budget->items_max;
     }
     return rc;
 }
@@ -189,6 +199,7 @@ static enum dr_code advance(struct dr_step_run *run, struct dr_step_report *repo
 {
     const struct dr_range *range = &run->spec.range;
     struct dr_batch *b = run->env->batch;
+    run->item_bytes = b->count > 0 ? b->bytes / b->count + 1 : run->item_bytes;
     run->cursor = b->after;
     if (b->is_end) {
         run->cursor.len = 0;

@@ -8,16 +8,22 @@
 #include "engine/request/slices.h"
 #include "engine/step/step_private.h"
 
+enum dr_code dr_step_slice_spec(const struct dr_step_run *run, uint64_t n, char **out,
+                                struct dr_err *err)
+{
+    DR_AUTO(free) char *slice = NULL;
+    DR_TRY(run->env->slice(run->env->arg, n, &slice, err));
+    return dr_slices_join(run->slices.request, slice, out, err);
+}
+
 enum dr_code dr_step_enter_slice(struct dr_step_run *run, struct dr_err *err)
 {
     struct slices *s = &run->slices;
-    DR_AUTO(free) char *slice = NULL;
     char *spec = NULL;
     if (s->count == 0 || (s->spec != NULL && s->entered == s->at)) {
         return DR_OK;
     }
-    DR_TRY(run->env->slice(run->env->arg, s->at, &slice, err));
-    DR_TRY(dr_slices_join(s->request, slice, &spec, err));
+    DR_TRY(dr_step_slice_spec(run, s->at, &spec, err));
     dr_free(s->spec);
     run->spec.range.spec = s->spec = spec;
     s->entered = s->at;

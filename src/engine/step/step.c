@@ -183,6 +183,7 @@ void dr_step_end(struct dr_step_run *run)
     if (run->ops == dr_step_ops_copy()) {
         dr_session_end_step(&run->env->session);
     }
+    dr_relay_end(run);
     if (run->writer != NULL) {
         dr_ahead_end(run);
         dr_archive_close(run->writer);

@@ -88,6 +88,8 @@ struct dr_step_run {
     bool has_cleanup;        /* for the orphans of a batch with attached items */
     struct open_frame frame; /* that of the environment's batch */
     struct ahead *early;     /* NULL unless the archive is in a bucket */
+    struct relay *relay;     /* NULL until takes may overlap */
+    uint64_t item_bytes;     /* of the last batch; 0: not known */
     uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
@@ -155,6 +157,9 @@ DR_MUST enum dr_code dr_step_note_held(struct dr_step_run *run, struct dr_err *e
 
 /* Makes the current slice the range's selection. */
 DR_MUST enum dr_code dr_step_enter_slice(struct dr_step_run *run, struct dr_err *err);
+/* The selection of slice `n`; dr_free it. */
+DR_MUST enum dr_code dr_step_slice_spec(const struct dr_step_run *run, uint64_t n, char **out,
+                                        struct dr_err *err);
 /* Splits a saved cursor in run->cursor into the slice and the store's own part. */
 DR_MUST enum dr_code dr_step_resume_slice(struct dr_step_run *run, struct dr_err *err);
 /* Goes on to the next slice. After the last one it goes to the first, and returns true. */
@@ -223,6 +228,14 @@ DR_MUST enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_bu
 void dr_ahead_join(struct dr_step_run *run);
 /* Notes that their items have stayed. Call it before the writer is closed. */
 void dr_ahead_end(struct dr_step_run *run);
+
+/* --- relay.c: takes that begin while the one before is archived and committed --- */
+
+/* As dr_store_take for the step's range. It may use a take that was begun earlier, and begin the
+ * next one. */
+DR_MUST enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take,
+                                   struct dr_err *err);
+void dr_relay_end(struct dr_step_run *run); /* rolls back what was begun */
 
 /* --- frames.c: the step's archive segment --- */
 

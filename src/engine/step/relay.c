@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the database at work while a batch is archived and committed. Two more connections take
+ * turns, each on a thread of its own: one deletes the next batch, and waits before its commit until
+ * the step's thread has archived that batch in its turn.
+ *
+ * So the archive, the checks and the commits keep their order, and a batch that does not get its
+ * turn is simply rolled back. */
+#include <pthread.h>
+#include <string.h>
+#include <time.h>
+
+#include "engine/step/step_private.h"
+#include "sql/db/sqldb_fence.h"
+#include "store/legal_hold.h"
+
+/* Short steps do without, and so do small batches, whose time goes into round trips. */
+enum { ITEMS_LEFT_MIN = 20000, BATCH_ITEMS_MIN = 250, OVERSIZE_FACTOR = 2 };
+
+/*   IDLE -> TAKING -> WAITING -> CLAIMED -> DECIDED -> OVER -> IDLE
+ * TAKING and WAITING can also lead to OVER, with nothing erased. */
+enum leg_state { LEG_IDLE, LEG_TAKING, LEG_WAITING, LEG_CLAIMED, LEG_DECIDED, LEG_OVER };
+
+/* One take. Its thread owns everything here while it is TAKING or DECIDED. */
+struct leg {
+    struct relay *relay;
+    enum leg_state state;
+    pthread_t thread;
+    struct dr_store *store; /* NULL until its first take, which only connects */
+    struct dr_range range;
+    char *spec; /* of a slice, or NULL */
+    uint64_t slice;
+    struct dr_budget budget;
+    struct dr_cursor from;
+    struct dr_take take;
+    enum dr_code verdict, rc;
+    struct dr_err err;
+};
+
+struct relay {
+    pthread_mutex_t mutex; /* for the states */
+    pthread_cond_t changed;
+    const char *url;
+    const struct dr_sqldb_fence *fence;
+    const struct dr_sqldb_gate *gate;
+    struct leg leg[2];
+    struct leg *next;        /* has begun the next batch, or NULL */
+    bool takes_slices_whole; /* so the next batch is known before this one is read */
+};
+
+/* ---- a leg's thread ---- */
+
+static void set_state(struct leg *l, enum leg_state state)
+{
+    (void)pthread_mutex_lock(&l->relay->mutex);
+    l->state = state;
+    (void)pthread_cond_broadcast(&l->relay->changed);
+    (void)pthread_mutex_unlock(&l->relay->mutex);
+}
+
+/* It holds locks, so it does not wait for longer than a batch may take. */
+static enum dr_code await_turn(void *arg, struct dr_err *err)
+{
+    struct leg *l = arg;
+    struct relay *r = l->relay;
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    const uint64_t ns = (uint64_t)until.tv_nsec + l->budget.ms_max * 1000000;
+    until = (struct timespec){until.tv_sec + (time_t)(ns / 1000000000), (long)(ns % 1000000000)};
+    set_state(l, LEG_WAITING);
+    (void)pthread_mutex_lock(&r->mutex);
+    while (l->state == LEG_WAITING &&
+           pthread_cond_clockwait(&r->changed, &r->mutex, CLOCK_MONOTONIC, &until) == 0) {
+    }
+    while (l->state == LEG_CLAIMED) {
+        (void)pthread_cond_wait(&r->changed, &r->mutex);
+    }
+    const enum dr_code verdict = l->state == LEG_DECIDED ? l->verdict : DR_STOPPED;
+    l->state = l->state == LEG_WAITING ? LEG_TAKING : l->state;
+    (void)pthread_mutex_unlock(&r->mutex);
+    return verdict == DR_OK ? DR_OK : dr_fail(err, verdict, "the batch did not get its turn");
+}
+
+static void *run_leg(void *arg)
+{
+    struct leg *l = arg;
+    dr_sqldb_set_fence(l->relay->fence);
+    dr_sqldb_set_gate(l->relay->gate);
+    l->rc = l->store != NULL ? DR_OK : dr_store_open(l->relay->url, &l->store, &l->err);
+    if (l->rc == DR_OK) {
+        l->rc = dr_store_take(l->store, &l->range, &l->take, &l->err);
+    }
+    set_state(l, LEG_OVER);
+    return NULL;
+}
+
+/* ---- the step's thread ---- */
+
+/* Waits until the leg has its batch or is over. True if it waits for a verdict from now on. */
+static bool claim(struct leg *l)
+{
+    (void)pthread_mutex_lock(&l->relay->mutex);
+    while (l->state == LEG_TAKING) {
+        (void)pthread_cond_wait(&l->relay->changed, &l->relay->mutex);
+    }
+    const bool is_claimed = l->state == LEG_WAITING || l->state == LEG_CLAIMED;
+    l->state = is_claimed ? LEG_CLAIMED : l->state;
+    (void)pthread_mutex_unlock(&l->relay->mutex);
+    return is_claimed;
+}
+
+static enum leg_state state_of(struct leg *l)
+{
+    (void)pthread_mutex_lock(&l->relay->mutex);
+    const enum leg_state state = l->state;
+    (void)pthread_mutex_unlock(&l->relay->mutex);
+    return state;
+}
+
+/* The leg commits if the verdict is DR_OK. It is idle afterwards. */
+static void finish(struct leg *l, enum dr_code verdict)
+{
+    if (state_of(l) == LEG_IDLE) {
+        return;
+    }
+    if (claim(l)) {
+        l->verdict = verdict;
+        set_state(l, LEG_DECIDED);
+    }
+    (void)pthread_join(l->thread, NULL);
+    l->state = LEG_IDLE;
+}
+
+static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_budget *budget)
+{
+    l->range = run->spec.range;
+    l->range.spec = l->spec != NULL ? l->spec : l->range.spec;
+    l->budget = *budget;
+    l->take = (struct dr_take){.budget = &l->budget,
+                               .from = &l->from,
+                               .before_commit = await_turn,
+                               .arg = l,
+                               .batch = l->take.batch};
+    dr_err_clear(&l->err);
+    l->state = LEG_TAKING;
+    if (pthread_create(&l->thread, NULL, run_leg, l) != 0) {
+        l->state = LEG_IDLE;
+        return false;
+    }
+    return true;
+}
+
+/* The legs connect and read the table's description while the step goes on alone. */
+static void create_relay(struct dr_step_run *run)
+{
+    struct relay *r = run->relay = dr_calloc(1, sizeof *r);
+    (void)pthread_mutex_init(&r->mutex, NULL);
+    (void)pthread_cond_init(&r->changed, NULL);
+    r->url = run->lease->store_url;
+    r->fence = dr_sqldb_fence();
+    r->gate = dr_sqldb_gate();
+    for (struct leg *l = r->leg; l < r->leg + 2; l++) {
+        l->relay = r;
+        l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);
+        if (dr_batch_create(&l->take.batch, NULL) == DR_OK) {
+            (void)start(l, run, &(struct dr_budget){0});
+        }
+    }
+}
+
+/* A leg that is free and connected, or NULL. */
+static struct leg *find_free(struct relay *r)
+{
+    for (struct leg *l = r->leg; l < r->leg + 2; l++) {
+        if (state_of(l) == LEG_OVER && l->budget.items_max == 0) { /* it has connected */
+            finish(l, DR_STOPPED);
+        }
+        if (state_of(l) == LEG_IDLE && l->store != NULL) {
+            return l;
+        }
+    }
+    return NULL;
+}
+
+/* `after` NULL: at the start of the next slice. */
+static void begin_next(struct dr_step_run *run, const struct dr_budget *budget,
+                       const struct dr_cursor *after)
+{
+    const struct slices *slices = &run->slices;
+    const bool is_wanted =
+        run->relay->next == NULL && (after != NULL || slices->at + 1 < slices->count);
+    struct leg *l = is_wanted ? find_free(run->relay) : NULL;
+    if (l == NULL) {
+        return;
+    }
+    dr_free(l->spec);
+    l->spec = NULL;
+    l->slice = slices->at + (after == NULL);
+    l->from.len = 0;
+    if (after != NULL) {
+        l->from = *after;
+    }
+    if ((slices->count == 0 || dr_step_slice_spec(run, l->slice, &l->spec, NULL) == DR_OK) &&
+        start(l, run, budget)) {
+        run->relay->next = l;
+    }
+}
+
+/* Begins what follows the batch that `take` has filled. */
+static void pass_on(struct dr_step_run *run, const struct dr_take *take)
+{
+    const struct dr_batch *b = take->batch;
+    if (!take->budget->is_unbraked || take->count < BATCH_ITEMS_MIN) {
+        return;
+    }
+    if (run->relay != NULL) {
+        run->relay->takes_slices_whole = take->from->len == 0 && b->is_end;
+        begin_next(run, take->budget, b->is_end ? NULL : &b->after);
+    } else if (run->lease->estimated >= run->lease->mark.done + take->count + ITEMS_LEFT_MIN) {
+        create_relay(run);
+    }
+}
+
+struct turn {
+    struct dr_step_run *run;
+    const struct dr_take *take; /* being filled */
+    enum dr_code (*secure)(void *arg, struct dr_err *err);
+    void *arg;
+};
+
+static enum dr_code pass_on_and_secure(void *arg, struct dr_err *err)
+{
+    const struct turn *t = arg;
+    pass_on(t->run, t->take);
+    return t->secure(t->arg, err);
+}
+
+static bool fits_turn(const struct leg *l, const struct dr_step_run *run,
+                      const struct dr_take *take)
+{
+    return take->budget->is_unbraked && l->slice == run->slices.at &&
+           l->range.epoch == run->spec.range.epoch && l->from.len == take->from->len &&
+           memcmp(l->from.data, take->from->data, l->from.len) == 0 &&
+           l->take.count <= take->budget->items_max * OVERSIZE_FACTOR;
+}
+
+static enum dr_code give_turn(struct leg *l, struct turn *turn, struct dr_take *take,
+                              struct dr_err *err)
+{
+    dr_batch_swap(take->batch, l->take.batch);
+    take->count = l->take.count;
+    take->is_full = l->take.is_full;
+    const enum dr_code rc = pass_on_and_secure(turn, err);
+    finish(l, rc);
+    DR_TRY(rc);
+    return l->rc == DR_OK ? DR_OK : dr_fail(err, l->rc, "%s", l->err.msg);
+}
+
+enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct dr_err *err)
+{
+    struct dr_store *store = run->env->session.store;
+    struct turn turn = {run, take, take->before_commit, take->arg};
+    struct leg *l = run->relay == NULL ? NULL : run->relay->next;
+    if (l != NULL) {
+        run->relay->next = NULL;
+        if (run->relay->takes_slices_whole && take->budget->is_unbraked) {
+            begin_next(run, take->budget, NULL);
+        }
+        if (claim(l) && fits_turn(l, run, take)) {
+            return give_turn(l, &turn, take, err);
+        }
+        finish(l, DR_STOPPED);
+    }
+    if (l != NULL && run->relay->next != NULL) { /* the step's own connection goes on alone */
+        finish(run->relay->next, DR_STOPPED);
+        run->relay->next = NULL;
+    }
+    if ((dr_store_can(store) & DR_CAN_TAKE_EARLY) != 0 &&
+        !dr_legal_has_holds(dr_store_legal_holds(store))) {
+        take->before_commit = pass_on_and_secure;
+        take->await_outcome = NULL;
+        take->arg = &turn;
+    }
+    const enum dr_code rc = dr_store_take(store, &run->spec.range, take, err);
+    take->arg = turn.arg;
+    return rc;
+}
+
+void dr_relay_end(struct dr_step_run *run)
+{
+    struct relay *r = run->relay;
+    if (r == NULL) {
+        return;
+    }
+    for (struct leg *l = r->leg; l < r->leg + 2; l++) {
+        finish(l, DR_STOPPED);
+        dr_store_close(l->store);
+        dr_batch_destroy(l->take.batch);
+        dr_free(l->spec);
+    }
+    (void)pthread_cond_destroy(&r->changed);
+    (void)pthread_mutex_destroy(&r->mutex);
+    dr_free(r);
+    run->relay = NULL;
+}
