@@ -64,12 +64,15 @@ static void test_slow_batches_shrink_at_most_fourfold(void **state)
     assert_int_equal(dr_pace_items(&p, &t), 125);
 }
 
-static void test_quick_batches_grow_at_most_twofold(void **state)
+static void test_quick_batches_grow_at_most_fourfold(void **state)
 {
     (void)state;
     struct dr_pace p = {.items = 1000};
     struct dr_tuning t = tuning_of(1, 10000, 500);
     dr_pace_note(&p, &t, 1000, 0.0, true);
+    assert_int_equal(dr_pace_items(&p, &t), 4000);
+    p.items = 1000;
+    dr_pace_note(&p, &t, 1000, 50.0, true);
     assert_int_equal(dr_pace_items(&p, &t), 2000);
     dr_pace_note(&p, &t, 2000, 400.0, true);
     assert_int_equal(dr_pace_items(&p, &t), 2500);
@@ -414,7 +417,7 @@ int main(void)
         cmocka_unit_test(test_the_first_batch_is_small_and_within_the_limits),
         cmocka_unit_test(test_a_pace_is_at_least_one_item_however_odd_the_limits),
         cmocka_unit_test(test_slow_batches_shrink_at_most_fourfold),
-        cmocka_unit_test(test_quick_batches_grow_at_most_twofold),
+        cmocka_unit_test(test_quick_batches_grow_at_most_fourfold),
         cmocka_unit_test(test_a_short_batch_proves_nothing_unless_it_was_slow),
         cmocka_unit_test(test_the_pace_settles_where_a_batch_takes_its_target),
         cmocka_unit_test(test_a_slow_link_does_not_keep_batches_at_one_item),

@@ -2,14 +2,19 @@
 /* Batch sizes by time: a batch should take about batch_target_ms. Pure.
  *
  * Steering by time instead of rows keeps locks, transactions and replication steps short when rows
- * are big or the store is slow (the experience of every online schema-change tool). Growth is at
- * most twofold a batch and shrinking fourfold, so that one odd measurement does little.
+ * are big or the store is slow (the experience of every online schema-change tool). A batch
+ * grows twofold, or fourfold if it is still far below the target then, and shrinks at most
+ * fourfold. So one odd measurement does little.
  *
  * If even one item misses the target, round trips take the time and small batches gain nothing. The
- * target then applies on top of that overhead, which a batch of one item measures now and then. */
+ * target then applies on top of that overhead, which a batch of one item measures now and then.
+ *
+ * Beside other clients a batch holds back: it works for a few milliseconds on top of the overhead,
+ * and then rests. What they feel is the length of a burst, far more than the share of the time. */
 #include "engine/worker/worker_private.h"
 
-enum { ITEMS_FIRST = 500, PROBE_EVERY = 32 };
+enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
+enum { HELD_WORK_MS = 3, HELD_REST_RATIO = 2, FAR_TOO_SLOW = 4 };
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
@@ -21,12 +26,70 @@ static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 
 static bool is_probing(const struct dr_pace *p)
 {
-    return p->overhead_ms > 0 && p->batches_since_probe >= PROBE_EVERY;
+    return (p->overhead_ms > 0 || p->is_holding_back) && p->batches_since_probe >= PROBE_EVERY;
 }
 
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
 {
     return clamp_items(is_probing(p) ? 1 : p->items == 0 ? ITEMS_FIRST : p->items, t);
+}
+
+/* Whoever has set a target has decided how long a batch may take. */
+void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients)
+{
+    struct dr_tuning usual;
+    dr_tuning_default(&usual);
+    const bool holds_back = has_clients && t->batch_target_ms == usual.batch_target_ms;
+    if (holds_back && !p->is_holding_back) {
+        p->items = p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
+        p->batches_since_probe = PROBE_EVERY - 1;
+    }
+    p->is_holding_back = holds_back;
+}
+
+struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning *t,
+                                bool has_max_items)
+{
+    struct dr_budget b = {.items_max = dr_pace_items(p, t),
+                          .bytes_max = t->batch_bytes_max,
+                          .may_exceed = !has_max_items,
+                          .ms_max = t->batch_target_ms * 2};
+    if (t->rate_items_s > 0) { /* a low rate gets small batches, so that a pause acts soon */
+        uint64_t slice = t->rate_items_s / RATE_SLICES_S + 1;
+        b.items_max = b.items_max < slice ? b.items_max : slice;
+        b.looked_max = slice;
+    }
+    b.is_unbraked =
+        !has_max_items && t->rate_items_s == 0 && t->sleep_ratio <= 0 && !p->is_holding_back;
+    return b;
+}
+
+uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, double own_ms,
+                         double ms)
+{
+    const double asked_ms = ms * t->sleep_ratio;
+    const double held_ms = p->is_holding_back ? (own_ms - p->overhead_ms) * HELD_REST_RATIO : 0;
+    return (uint64_t)(held_ms > asked_ms ? held_ms : asked_ms);
+}
+
+/* The target is now as small as the noise of a sync, so both numbers move in small steps. */
+static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, bool was_full)
+{
+    const double most_ms = p->overhead_ms * 1.5;
+    if (is_probing(p)) {
+        p->overhead_ms = most_ms > 0 && ms > most_ms ? most_ms : ms;
+        p->batches_since_probe = 0;
+        return;
+    }
+    const uint64_t now = dr_pace_items(p, t);
+    const double work_ms = ms - p->overhead_ms;
+    p->batches_since_probe++;
+    if (work_ms > HELD_WORK_MS) {
+        p->items =
+            clamp_items(now - (work_ms > FAR_TOO_SLOW * HELD_WORK_MS ? now / 2 : (now + 7) / 8), t);
+    } else if (was_full) {
+        p->items = clamp_items(now + (now + 7) / 8, t);
+    }
 }
 
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
@@ -36,6 +99,10 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
     const double target_ms = (double)t->batch_target_ms;
     const bool was_probe = is_probing(p);
     if (read == 0) {
+        return;
+    }
+    if (p->is_holding_back) {
+        note_held(p, t, ms, was_full);
         return;
     }
     p->batches_since_probe++;
@@ -48,7 +115,7 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
     if (was_probe || (!was_full && ratio > 1.0)) {
         return; /* a short batch was quick because it was short */
     }
-    ratio = ratio > 2.0 ? 2.0 : ratio < 0.25 ? 0.25 : ratio;
+    ratio = ratio > FAR_TOO_QUICK ? 4.0 : ratio > 2.0 ? 2.0 : ratio < 0.25 ? 0.25 : ratio;
     double next = (double)now * ratio;
     p->items = clamp_items(next < 1.0 ? 1 : (uint64_t)next, t);
 }

@@ -22,7 +22,6 @@ enum {
     DROWSY_ROUNDS = 40, /* without work; then a thread looks less often */
     DROWSY_WAIT_MS = 400,
     SHARED_IDLE_WAIT_MS = 10000, /* the keeper and the heartbeat ring when there is work */
-    RATE_SLICES_S = 4,
     HEALTH_RETRY_MS = 1000,
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
@@ -224,6 +223,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     }
     dr_copy_text(s->health_node, sizeof s->health_node, l->node);
     s->health_until = dr_mono_now() + h.valid_ms;
+    s->has_clients = h.has_clients;
     return DR_OK;
 }
 
@@ -257,27 +257,10 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
 /* --- one step ------------------------------------------------------------------------------------
  */
 
-static struct dr_budget make_budget(const struct worker *w, const struct op_control *o)
+static void rest(struct worker *w, const struct dr_lease *l, uint64_t ms)
 {
-    const struct dr_tuning *t = &o->tuning;
-    struct dr_budget b = {.items_max = dr_pace_items(&w->pace, t),
-                          .bytes_max = t->batch_bytes_max,
-                          .may_exceed = o->max_items == 0,
-                          .ms_max = t->batch_target_ms * 2};
-    if (t->rate_items_s > 0) { /* a low rate gets small batches, so that a pause acts soon */
-        uint64_t slice = t->rate_items_s / RATE_SLICES_S + 1;
-        b.items_max = b.items_max < slice ? b.items_max : slice;
-        b.looked_max = slice;
-    }
-    return b;
-}
-
-static void rest_after(struct worker *w, const struct dr_lease *l, const struct op_control *o,
-                       double ms)
-{
-    struct ask f = {.worker = w, .lease = l};
-    if (o->tuning.sleep_ratio > 0) {
-        (void)dr_wait_ms((uint64_t)(ms * o->tuning.sleep_ratio), is_disturbed, &f);
+    if (ms > 0) {
+        (void)dr_wait_ms(ms, is_disturbed, &(struct ask){.worker = w, .lease = l});
     }
 }
 
@@ -316,7 +299,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     DR_TRY(ask_brakes(w, s, l, &o, err));
-    struct dr_budget budget = make_budget(w, &o);
+    dr_pace_hold_back(&w->pace, &o.tuning,
+                      s->has_clients && !l->is_undo && l->kind == DR_STEP_ERASE);
+    struct dr_budget budget = dr_pace_budget(&w->pace, &o.tuning, o.max_items > 0);
     if (l->kind == DR_STEP_VERIFY) {
         DR_TRY(dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
                                  &budget.is_in_doubt, err));
@@ -362,8 +347,8 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         return rc;
     }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
-    dr_pace_note(&w->pace, &o.tuning, report.read,
-                 ms - (double)w->bucket.watcher.waited_us / 1000.0,
+    const double own_ms = ms - (double)w->bucket.watcher.waited_us / 1000.0;
+    dr_pace_note(&w->pace, &o.tuning, report.read, own_ms,
                  report.is_full || report.read >= budget.items_max);
     dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch", "op=%lld step=%lld items=%llu ms=%.1f",
            (long long)l->op_id, (long long)l->step_id, (unsigned long long)report.items, ms);
@@ -375,7 +360,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
         rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
         dr_fault_mark("worker.saved");
-        rest_after(w, l, &o, ms);
+        rest(w, l, dr_pace_rest_ms(&w->pace, &o.tuning, own_ms, ms));
     }
     return rc;
 }

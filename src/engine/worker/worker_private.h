@@ -32,11 +32,19 @@ enum {
 /* How many items the next batch takes: steered by the time of the last ones. */
 struct dr_pace {
     uint64_t items;     /* 0: nothing measured yet */
-    double overhead_ms; /* what a batch of one item takes, if that is above the target; else 0 */
+    double overhead_ms; /* what a batch of one item takes, where that matters; else 0 */
+    bool is_holding_back;
     uint32_t batches_since_probe;
     int64_t op_id; /* on which it was measured */
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
+/* Call before each batch. `has_clients`: others are at work on the store. */
+void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients);
+struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning *t,
+                                bool has_max_items);
+/* After a batch of `ms`, of which `own_ms` were not spent waiting for a bucket. */
+uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, double own_ms,
+                         double ms);
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
@@ -262,6 +270,7 @@ struct worker {
         struct dr_layout *layout;
         char health_node[DR_NAME_BYTES];
         dr_mono_ms health_until; /* a good reading of health_node holds until then */
+        bool has_clients;        /* by that reading */
     } store[WORKER_STORES_MAX];
 };
 
