@@ -6,8 +6,8 @@
  * a replica whose lag is watched, may be repeated), drover.maxLag (seconds, default 10),
  * drover.maxHistory (InnoDB's history list length, default 1,000,000), drover.maxFlowControl (per
  * cent, default 10), drover.maxSlotLag (bytes of WAL a replication slot may hold back, default 10
- * GiB), drover.maxHorizonAge (transactions, default 10,000,000). One node, "main". "database.name":
- * the database is MariaDB's database or PostgreSQL's schema. */
+ * GiB), drover.maxHorizonAge (transactions, default 10,000,000), drover.holdBack (0 or 1). One
+ * node, "main". "database.name": the database is MariaDB's database or PostgreSQL's schema. */
 #pragma once
 
 #include "store/store.h"
