@@ -137,6 +137,81 @@ static void test_slow_items_are_not_taken_for_a_slow_link(void **state)
     assert_int_equal(settle(&p, &t, 0, 2), 1000);
 }
 
+static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **state)
+{
+    struct dr_pace p = {.items = 10000};
+    struct dr_tuning t = tuning_of(1, 10000, 500);
+    dr_pace_hold_back(&p, &t, true);
+    assert_in_range(dr_pace_items(&p, &t), 1, 500);
+    assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
+    assert_in_range(settle(&p, &t, 1, 0.01), 250, 350);
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 5, 7);
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 5, 7); /* it waited for a bucket */
+    assert_int_equal(dr_pace_rest_ms(&p, &t, 0.2, 0.2), 0);
+    t.sleep_ratio = 10;
+    assert_int_equal(dr_pace_rest_ms(&p, &t, 4, 4), 40);
+}
+
+static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **state)
+{
+    const double link_ms[] = {5, 40, 700};
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    for (size_t i = 0; i < sizeof link_ms / sizeof link_ms[0]; i++) {
+        struct dr_pace p = {0};
+        dr_pace_hold_back(&p, &t, true);
+        assert_in_range(settle(&p, &t, link_ms[i], 0.01), 250, 350);
+        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms[i] + 3, link_ms[i] + 3), 5, 7);
+    }
+}
+
+static void test_held_batches_recover_when_the_link_becomes_slow(void **state)
+{
+    struct dr_pace p = {0};
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    dr_pace_hold_back(&p, &t, true);
+    (void)settle(&p, &t, 1, 0.01);
+    for (int i = 0; i < 4; i++) {
+        (void)settle(&p, &t, 40, 0.01);
+    }
+    assert_in_range(settle(&p, &t, 40, 0.01), 250, 350);
+}
+
+static void test_held_batches_keep_the_limits(void **state)
+{
+    struct dr_pace p = {0};
+    const struct dr_tuning t = tuning_of(100, 200, 500);
+    dr_pace_hold_back(&p, &t, true);
+    assert_int_equal(settle(&p, &t, 1, 0.0001), 200);
+    assert_int_equal(settle(&p, &t, 1, 5), 100);
+}
+
+static void test_a_target_or_an_idle_server_ends_holding_back(void **state)
+{
+    for (int has_clients = 0; has_clients < 2; has_clients++) {
+        struct dr_pace p = {0};
+        struct dr_tuning t = tuning_of(1, 10000, 500);
+        dr_pace_hold_back(&p, &t, true);
+        (void)settle(&p, &t, 1, 0.01);
+        t.batch_target_ms = has_clients ? 400 : 500;
+        dr_pace_hold_back(&p, &t, has_clients);
+        assert_int_equal(settle(&p, &t, 1, 0.01), 10000);
+        assert_int_equal(dr_pace_rest_ms(&p, &t, 100, 100), 0);
+        assert_true(dr_pace_budget(&p, &t, false).is_unbraked);
+    }
+}
+
+static void test_each_limit_on_speed_or_items_is_a_brake(void **state)
+{
+    const struct dr_pace p = {0};
+    struct dr_tuning t = tuning_of(1, 10000, 500);
+    assert_false(dr_pace_budget(&p, &t, true).is_unbraked);
+    t.rate_items_s = 1000000;
+    assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
+    t.rate_items_s = 0;
+    t.sleep_ratio = 0.1;
+    assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
+}
+
 /* --- retry ---------------------------------------------------------------------------------------
  */
 
@@ -422,6 +497,12 @@ int main(void)
         cmocka_unit_test(test_the_pace_settles_where_a_batch_takes_its_target),
         cmocka_unit_test(test_a_slow_link_does_not_keep_batches_at_one_item),
         cmocka_unit_test(test_slow_items_are_not_taken_for_a_slow_link),
+        cmocka_unit_test(test_beside_clients_a_batch_works_for_milliseconds_and_rests),
+        cmocka_unit_test(test_a_slow_link_does_not_shrink_held_batches_to_nothing),
+        cmocka_unit_test(test_held_batches_recover_when_the_link_becomes_slow),
+        cmocka_unit_test(test_held_batches_keep_the_limits),
+        cmocka_unit_test(test_a_target_or_an_idle_server_ends_holding_back),
+        cmocka_unit_test(test_each_limit_on_speed_or_items_is_a_brake),
         cmocka_unit_test(test_every_code_is_judged_by_its_class),
         cmocka_unit_test(test_the_delay_doubles_up_to_its_ceiling),
         cmocka_unit_test(test_a_sick_node_is_waited_for_as_long_as_it_takes),

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The adapter's own promises: what filters mean on typed columns, what surveys and plans say, what
  * is refused, commands, brakes. The promises of every store are in tests/conform. */
+#include <sys/socket.h>
+#include <sys/wait.h>
+
 #include "adapters/sql_server/sql_private.h"
 #include "sql/servers/sql_store_help.h"
 #include "sql/table/guard.h"
@@ -630,6 +633,112 @@ static void a_replica_that_does_not_replicate_is_a_reason_to_wait(void **state)
     assert_braked(s, DR_BRAKE_REPLICA_DOWN);
 }
 
+/* ---- other clients ---- */
+
+enum { READINGS = 6, READINGS_MAX = 1000, BURST_STATEMENTS = 200 };
+
+/* A session of another process, because drover leaves out the statements of its own. */
+struct client {
+    pid_t pid;
+    int socket;
+};
+
+/* Answers once it is connected, and again after the burst that each byte asks for. */
+static void serve_bursts(const char *url, const char *sql, int socket)
+{
+    struct dr_sqldb *db = NULL;
+    char byte = 0;
+    bool is_good = dr_sqldb_open(url, &db, NULL) == DR_OK;
+    while (is_good && write(socket, &byte, 1) == 1 && read(socket, &byte, 1) == 1) {
+        for (int i = 0; is_good && i < BURST_STATEMENTS; i++) {
+            is_good = dr_sqldb_exec(db, sql, NULL, 0, NULL, NULL) == DR_OK;
+        }
+    }
+    _exit(0);
+}
+
+static struct client start_client(const struct side *s, const char *sql)
+{
+    char url[SQL_URL_BYTES * 2];
+    char byte;
+    int ends[2];
+    (void)snprintf(url, sizeof url, "%s%s", s->server.url, s->is_pg ? "?application_name=app" : "");
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    const pid_t pid = fork();
+    assert_true(pid >= 0);
+    (void)close(ends[pid == 0 ? 0 : 1]);
+    if (pid == 0) {
+        serve_bursts(url, sql, ends[1]);
+    }
+    assert_int_equal(read(ends[0], &byte, 1), 1);
+    return (struct client){pid, ends[0]};
+}
+
+static void stop_client(const struct client *c)
+{
+    (void)close(c->socket);
+    assert_int_equal(waitpid(c->pid, NULL, 0), c->pid);
+}
+
+/* Reads the health, after a burst of `busy` unless that is NULL. */
+static bool has_clients(struct side *s, const struct client *busy)
+{
+    struct dr_health health;
+    char byte = 0;
+    if (busy != NULL) {
+        assert_int_equal(write(busy->socket, &byte, 1), 1);
+        assert_int_equal(read(busy->socket, &byte, 1), 1);
+    }
+    assert_ok(s, dr_store_health(s->store, "main", &health, &s->err));
+    assert_true(health.is_ok);
+    return health.has_clients;
+}
+
+static void await_clients(struct side *s, const struct client *busy)
+{
+    for (int i = 0; has_clients(s, busy) != (busy != NULL); i++) {
+        assert_true(i < READINGS_MAX);
+    }
+}
+
+static void only_a_busy_session_of_another_process_is_a_client(void **state)
+{
+    struct side *s = *state;
+    const struct client c = start_client(s, "SELECT 1");
+    make_numbers(s, "t", 1);
+    for (int i = 0; i < READINGS; i++) {
+        for (int n = 0; n < 30; n++) {
+            assert_ok(s, dr_sqldb_begin(s->db, &s->err));
+            run(s, "UPDATE shop.t SET n = n + 1");
+            assert_ok(s, dr_sqldb_commit(s->db, &s->err));
+        }
+        assert_false(has_clients(s, NULL));
+    }
+    await_clients(s, &c);
+    await_clients(s, NULL);
+
+    reopen(s, "drover.holdBack=0");
+    for (int i = 0; i < READINGS; i++) {
+        assert_false(has_clients(s, &c));
+    }
+    stop_client(&c);
+}
+
+static void a_login_that_sees_no_sessions_notices_writers(void **state)
+{
+    struct side *s = *state;
+    char url[SQL_URL_BYTES * 2];
+    const struct client c = start_client(s, "SELECT txid_current()");
+    run(s, "CREATE ROLE blind LOGIN PASSWORD 'blind'");
+    (void)snprintf(url, sizeof url, "postgres://blind:blind@127.0.0.1:%d/drover", s->server.port);
+    dr_store_close(s->store);
+    s->store = NULL;
+    assert_ok(s, dr_store_open(url, &s->store, &s->err));
+    await_clients(s, &c);
+    await_clients(s, NULL);
+    stop_client(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -650,6 +759,8 @@ int main(void)
         ON_BOTH(a_read_only_server_is_a_brake),
         ON_BOTH(a_replica_that_cannot_be_asked_is_a_reason_to_wait),
         ON_BOTH(a_replica_that_does_not_replicate_is_a_reason_to_wait),
+        ON_BOTH(only_a_busy_session_of_another_process_is_a_client),
+        ON_POSTGRES(a_login_that_sees_no_sessions_notices_writers),
     };
     return cmocka_run_group_tests(tests, start_both, stop_both);
 }
