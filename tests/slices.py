@@ -35,6 +35,7 @@ SLICES = {
     "family": ("long e2e test_(sql_family|subject|erasure)", "long forms: purges with children, and erasures"),
     "undo": ("long e2e test_(rollback|restore|sql_rollback|import)", "long forms: rollbacks and restores"),
     "sql-moves": ("long e2e test_sql_(move|partitions|proxy|mask)", "long forms: moves, partitions and masks"),
+    "sql-batches": ("long e2e test_sql_(spans|relay|reads)", "long forms: random indexes, relayed batches, rows read"),
     "sql": ("long e2e test_(sql|ages_sql|connecting)", "long forms: the other SQL purges"),
     "archives": ("long e2e test_(archive|export|bucket|encryption|look|s3)", "long forms: archives and buckets"),
     "nights": ("long e2e test_(nights|week|policies|approvals|legal_holds|drafts)",

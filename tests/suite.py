@@ -49,6 +49,7 @@ THREADS = {
     "src/engine/step/ahead.c": "test_move_threads",
     "src/engine/step/move.c": "test_move_threads",
     "src/engine/step/partition.c": "test_move_threads",
+    "src/engine/step/relay.c": "test_move_threads",
     "src/engine/worker/member.c": "test_daemons.py",
     "src/engine/worker/pool.c": "test_worker test_worker_faults test_children test_live test_obs test_metrics "
                                 "test_statsd",
@@ -56,6 +57,7 @@ THREADS = {
     "src/raft/transport_tls.c": "test_raft_transport",
     "src/adapters/mongodb/reader.c": "test_mongodb_reader",
     "src/adapters/objects/objects_store.c": "test_s3_purge.py",
+    "src/shards/parallel.c": "test_shard_threads",
     "src/shards/swap.c": "test_table_distribute.py",
     "src/adapters/sql_server/shard_digest.c": "test_shard_threads",
     "src/tables/health/nodes.c": "test_health",
@@ -115,9 +117,9 @@ WITH_LONG_FORM = {"test_ages_sql", "test_approvals", "test_archive_outcomes", "t
                   "test_released", "test_restore", "test_rollback_model", "test_rollback_twin",
                   "test_shared_state", "test_sql",
                   "test_sql_family", "test_sql_guards", "test_sql_indexes", "test_sql_mask", "test_sql_moment",
-                  "test_sql_move", "test_sql_night", "test_sql_partitions", "test_sql_proxy", "test_sql_rollback",
-                  "test_sql_selection", "test_sql_servers", "test_subject_django", "test_subject_shop",
-                  "test_subject_sql", "test_table",
+                  "test_sql_move", "test_sql_night", "test_sql_partitions", "test_sql_proxy", "test_sql_reads",
+                  "test_sql_relay", "test_sql_rollback", "test_sql_selection", "test_sql_servers", "test_sql_spans",
+                  "test_subject_django", "test_subject_shop", "test_subject_sql", "test_table",
                   "test_table_distribute", "test_table_judge", "test_table_life", "test_table_manticore",
                   "test_table_purge", "test_table_reshard", "test_tokenserver", "test_week"}
 # In `make soak` these run once more, with MySQL in the place of MariaDB.

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A move writes its history table in a second thread while it deletes. A partition is read in one
- * while it is archived, and so are the batches for a bucket. This runs under TSan. */
+ * while it is archived, and so are the batches for a bucket. A long purge deletes its next
+ * batch in one. This runs under TSan. */
+#include "base/fault.h"
 #include "engine/job/job.h"
 #include "engine/worker/pool_help.h"
 #include "s3_server.h"
@@ -98,9 +100,51 @@ static void test_a_partition_that_is_read_ahead_comes_back_whole(void **state)
     free_bed(&b);
 }
 
+/* By the server's log, whose lines begin with the session's process. */
+static int64_t count_deleting_sessions(void)
+{
+    char sql[256];
+    (void)snprintf(sql, sizeof sql,
+                   "SELECT count(DISTINCT m[1]) FROM regexp_matches(pg_read_file('%s/log'), "
+                   "'^([0-9]+):LOG:[^:]*: DELETE FROM [^ ]*relayed', 'gn') m",
+                   server.folder);
+    struct dr_sqldb *admin = sql_open(server.admin_url);
+    const int64_t count = sql_number(admin, sql);
+    dr_sqldb_close(admin);
+    return count;
+}
+
+static void test_relayed_batches_are_counted_once_and_come_back(void **state)
+{
+    struct bed b;
+    char url[SQL_URL_BYTES * 2];
+    make_bed(&b, "", 1, 1, 1);
+    (void)snprintf(url, sizeof url, "%s?drover.holdBack=0", server.url);
+    sql_do(db, "CREATE TABLE relayed (id int PRIMARY KEY)");
+    sql_do(db, "INSERT INTO relayed SELECT generate_series(1, 25000)");
+    sql_do(db, "ANALYZE relayed");
+
+    /* The further connections get time to log in, and one of their commits loses its reply. */
+    dr_fault_arm("erase.after@3=delay:500,store.sql.erase.committed@22=error");
+    int64_t op = run_job(&b, json_pack("{s:s, s:s, s:s, s:s, s:{s:i, s:i, s:i}}", "kind",
+                                       "sql.purge", "store", url, "table", "relayed", "where",
+                                       "id <= 24000", "tuning", "batch_items_min", 1000,
+                                       "batch_items_max", 1000, "batch_target_ms", 60000));
+    dr_fault_arm(NULL);
+
+    assert_true(count_deleting_sessions() >= 3);
+    assert_int_equal(op_now(&b, op).items_done, 24000);
+    assert_int_equal(sql_number(db, "SELECT min(id) FROM relayed"), 24001);
+    wish(&b, op, DR_WISH_ROLLBACK);
+    run_op(&b, op);
+    expect_status(&b, op, DR_O_ROLLED_BACK);
+    assert_int_equal(sql_number(db, "SELECT sum(id) FROM relayed"), 25000 * 25001 / 2);
+    free_bed(&b);
+}
+
 static int start_server(void **state)
 {
-    sql_start(&server, "postgres");
+    sql_start_with(&server, "postgres", "-c log_statement=mod -c log_line_prefix=%p:");
     db = sql_open(server.url);
     return 0;
 }
@@ -117,6 +161,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_quick_slow_and_refused_copies_lose_nothing),
         cmocka_unit_test(test_batches_that_are_sent_ahead_come_back),
-        cmocka_unit_test(test_a_partition_that_is_read_ahead_comes_back_whole)};
+        cmocka_unit_test(test_a_partition_that_is_read_ahead_comes_back_whole),
+        cmocka_unit_test(test_relayed_batches_are_counted_once_and_come_back)};
     return cmocka_run_group_tests(tests, start_server, stop_server);
 }

@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""How many rows the server reads for a small purge of a large table and for --keep-newest, and that the guard and the
+ranking are right although they read little. SQLite does not count its reads."""
+import contextlib
+import json
+import pathlib
+import random
+import shutil
+import sys
+import threading
+
+from sql_site import open_site
+from harness import ALL, INNODB, IS_LONG, KILLED, REFUSED, SERVERS, case, must, run_cases, same, until
+from sql_wire import Sqlite
+
+USUAL = ("sqlite", "mariadb", "postgres")
+
+
+def create(db, table, columns, values, rows, index, is_analyzed=True):
+    """`values` are expressions of n."""
+    numbers = (f"(WITH RECURSIVE s(seq) AS (SELECT 1 UNION ALL SELECT seq + 1 FROM s WHERE seq < {rows})"
+               " SELECT seq FROM s)" if db.kind == "sqlite" else db.series(rows))
+    by_hand = {"postgres": "WITH (autovacuum_enabled = off)", "sqlite": ""}.get(db.kind, "STATS_AUTO_RECALC = 0")
+    db.sql(f"SET cte_max_recursion_depth = {rows};" * (db.kind == "mysql") +
+           f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} ({columns}) {by_hand};"
+           f"CREATE INDEX {table}_x ON {table} ({index});"
+           f"INSERT INTO {table} SELECT {values} FROM (SELECT seq AS n FROM {numbers}) numbers;" +
+           f"ANALYZE {'TABLE' * (db.kind in INNODB)} {table};" * is_analyzed)
+
+
+def purge(db, table, *options, **expected):
+    shutil.rmtree(db.data, ignore_errors=True)
+    return db.drover("sql", "purge", "--url", db.url, "--table", table, *options, "--yes", "--target-ms", "30000",
+                     **expected)
+
+
+def count_reads(db, table):
+    """Rows and index entries, also those that the index alone answers or rejects."""
+    if db.kind == "postgres":  # a session reports its numbers when it ends
+        until(lambda: db.number("SELECT count(*) FROM pg_stat_activity WHERE usename = 'drover'") == 1)
+        return db.number(f"SELECT seq_tup_read + (SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i WHERE"
+                         f" i.relid = t.relid) FROM pg_stat_user_tables t WHERE relname = '{table}'")
+    status = dict(line.split("\t") for line in db.sql("SHOW GLOBAL STATUS LIKE '%r%';").splitlines())
+    return int(status["Innodb_rows_read"] if db.kind == "mysql" else
+               int(status["Rows_read"]) + int(status["Handler_icp_attempts"]) - int(status["Handler_icp_match"]))
+
+
+def reads_of_purge(db, table, *options):
+    before = count_reads(db, table)
+    purge(db, table, *options)
+    return count_reads(db, table) - before
+
+
+def check_small_purges(db, is_analyzed):
+    keys = pathlib.Path(db.folder + "-keys")
+    keys.write_text("".join(f"{n}\n" for n in range(50001, 50101)))
+    create(db, "large", "id int PRIMARY KEY, at int, note varchar(9)", "n, n * 37 % 100003, 'x'", 100000, "at",
+           is_analyzed)
+    reads = {selection: reads_of_purge(db, "large", *selection)
+             for selection in (("--where", "at < 0"), ("--where", "at <= 100"), ("--keys-from", keys))}
+    same(db.number("SELECT count(*) FROM large WHERE at <= 100 OR id BETWEEN 50001 AND 50100"), 0)
+    must(all(100 < count <= 6000 for count in reads.values()), reads)
+
+
+@case("postgres", long=SERVERS)
+def a_small_purge_does_not_read_a_large_table(db):
+    check_small_purges(db, is_analyzed=True)
+
+
+@case("mariadb", long=INNODB)
+def a_small_purge_needs_no_statistics(db):
+    check_small_purges(db, is_analyzed=False)
+
+
+@case("mariadb", "postgres", long=ALL)
+def the_guard_refuses_all_rows_and_passes_all_but_one(db):
+    keys = pathlib.Path(db.folder + "-keys")
+    keys.write_text("".join(f"{n}\n" for n in range(1, 5001)))
+    for is_analyzed in (False, True) if IS_LONG else [db.kind == "postgres"]:
+        create(db, "guarded", "id int PRIMARY KEY, at int", "n, 5001 - n", 5000, "at", is_analyzed)
+        for selection in ("--where", "at > 0"), ("--where", "id > 0"), ("--keys-from", keys):
+            must("--whole-table" in purge(db, "guarded", *selection, code=REFUSED), selection)
+        for row, at in (1, "0"), (2500, "NULL"), (5000, "0"):
+            db.sql(f"UPDATE guarded SET at = CASE WHEN id = {row} THEN {at} ELSE 5001 - id END;")
+            plan = json.JSONDecoder().raw_decode(purge(db, "guarded", "--where", "at > 0", "--dry-run", "--json"))[0]
+            same(plan["parts"][0]["estimated"], 4999)
+        db.sql("INSERT INTO guarded VALUES (5001, 1);")
+        purge(db, "guarded", "--keys-from", keys)
+        same(db.rows("guarded", columns="id"), ["5001"])
+
+
+def newest(count, per):
+    return "--keep-newest", str(count), "--newest-by", "at", *(word for name in per for word in ("--newest-per", name))
+
+
+def find_kept(db, table, count, per, key):
+    """The rows that stay, by the database's own ranking."""
+    counted = " AND ".join(f"{name} IS NOT NULL" for name in (*per, "at"))
+    return sorted(db.sql(
+        f"SELECT n FROM (SELECT n, row_number() OVER ({'PARTITION BY ' * bool(per)}{', '.join(per)} ORDER BY "
+        f"{', '.join(f'{name} DESC' for name in ('at', *key))}) AS place FROM {table} WHERE {counted}) ranked"
+        f" WHERE place <= {count} UNION ALL SELECT n FROM {table} WHERE NOT ({counted});").splitlines())
+
+
+@case("mariadb", "postgres", long=SERVERS)
+def ten_times_the_rows_cost_about_ten_times_the_reads(db):
+    """Each parent has a tenth of the rows, and keeps a fifth of them."""
+    small, reads = 2000 if IS_LONG else 1000, {}
+    for per in (), ("a",):
+        for at in "n", "7":
+            for rows in small, 10 * small:
+                create(db, "ranked", "n int PRIMARY KEY, a int, at int", f"n, n % 10, {at}", rows,
+                       ", ".join((*per, "at")))
+                count = rows // (50 if per else 5)
+                kept = find_kept(db, "ranked", count, per, ["n"])
+                reads.setdefault((per, at), []).append(reads_of_purge(db, "ranked", *newest(count, per)))
+                same(db.rows("ranked", columns="n"), kept)
+    must(all(large <= 20 * few for few, large in reads.values()), reads)
+
+
+def draw_ranking(db, seed):
+    """Ties and NULLs everywhere. Returns the count, the parent's columns and the key."""
+    draw = random.Random(f"{db.kind} {seed}")
+    per, key = ((), ("a",), ("a", "b"), ("b", "a"))[seed % 4], draw.choice((["n"], ["k", "n"], ["k", "j"]))
+    text = "CASE n % 3 WHEN 0 THEN 'x' WHEN 1 THEN 'it''s' ELSE 'Y' END"
+    create(db, "drawn", f"n int NOT NULL, k varchar(9) NOT NULL, j int NOT NULL, a int, b varchar(9), at int,"
+           f" PRIMARY KEY ({', '.join(key)})",
+           f"n, {text}, n * 37 % 4001, nullif(n * 11 % {draw.choice((4, 17, 130))}, 3),"
+           f" CASE WHEN n % 19 > 0 THEN {text.replace('n % 3', 'n % 5')} END,"
+           f" nullif(n * 7 % {draw.choice((1, 5, 41, 5003))}, 2)", 3200 if seed % 3 == 2 else 700,
+           ", ".join((*per, "at")), draw.random() < 0.5)
+    return draw.choice((1, 2, 3)), per, key
+
+
+@case(*USUAL, long=ALL)
+def the_rows_that_stay_are_those_of_row_number(db):
+    for seed in range(48 if IS_LONG else 4):
+        count, per, key = draw_ranking(db, seed)
+        whole, kept = db.rows("drawn"), find_kept(db, "drawn", count, per, key)
+        purge(db, "drawn", *newest(count, per), "--batch-max", "300")
+        same(db.rows("drawn", columns="n"), kept, f"seed {seed}")
+        db.drover("rollback", "1", "--yes")
+        same(db.rows("drawn"), whole, f"seed {seed}")
+
+
+@case(*USUAL, long=ALL)
+def older_rows_stay_for_kept_ones_that_are_deleted_in_mid_run(db):
+    for per, at in (("a", "b"), "n"), (("a", "b"), "7"), ((), "7"):
+        create(db, "shrinking", "k int, n int, a int, b int, at int, PRIMARY KEY (k, n)",
+               f"1, n, n % 2, n % 3, {at}", 600, ", ".join((*per, "at")))
+        purge(db, "shrinking", *newest(10, per), "--batch-max", "40", fault="erase.after@2=kill", code=KILLED)
+        db.sql("DELETE FROM shrinking WHERE n > 592;")
+        kept = find_kept(db, "shrinking", 10, per, ["k", "n"])
+        same(len(kept), 60 if per else 10)
+        db.drover("run", "1")
+        same(db.rows("shrinking", columns="n"), kept, (per, at))
+
+
+@case("sqlite")
+def an_irreversible_ranking_is_right_beside_a_writer(db):
+    """The writer deletes kept rows of the last parent, but only while that parent has all of its older rows."""
+    create(db, "written", "n int PRIMARY KEY, a int, at int", "n, (n - 1) / 500, n % 100", 3000, "a, at")
+    db.sql("PRAGMA journal_mode = WAL; CREATE TABLE beats (n int);")
+    is_over = threading.Event()
+
+    def write():
+        with contextlib.closing(Sqlite(db.folder, 60)) as writer:
+            while not is_over.wait(0.002):
+                writer.query("INSERT INTO beats VALUES (1)")
+                writer.query("DELETE FROM written WHERE a = 5 AND at = 99 AND (SELECT count(*) FROM written) < 3000"
+                             " AND (SELECT count(*) FROM written WHERE a = 5) = 500")
+
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        purge(db, "written", *newest(20, ["a"]), "--irreversible", "--batch-max", "100",
+              fault="erase.after@2=delay:200")
+    finally:
+        is_over.set()
+        thread.join()
+    same(db.rows("written", "a < 5 AND at < 96"), [])
+    same(db.sql("SELECT count(*) FROM written GROUP BY a;").split(), ["20"] * 6)
+    same(db.sql("SELECT min(at), max(at) FROM written WHERE a = 5;").strip(), "95|98")
+
+
+if __name__ == "__main__":
+    sys.exit(run_cases(open_site))
