@@ -4,71 +4,69 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "adapters/sql_server/sql_private.h"
 
 enum { CHANGE_BLOCK_BYTES = 64 * 1024 };
 
-/* ---- items in order of their keys ---- */
+/* ---- items by their keys ---- */
 
-static int compare_keys(const void *a, size_t a_len, const void *b, size_t b_len)
+/* The slot that has the key's first item, or else the free one where it belongs. */
+static uint64_t *find_slot(const struct sql_store_change *c, const void *key, size_t len)
 {
-    size_t shared = a_len < b_len ? a_len : b_len;
-    int c = shared == 0 ? 0 : memcmp(a, b, shared);
-    return c != 0 ? c : a_len < b_len ? -1 : a_len > b_len;
+    for (uint64_t i = XXH3_64bits(key, len);; i++) {
+        uint64_t *slot = &c->slot[i & (c->slot_count - 1)];
+        const struct dr_item *item = *slot == 0 ? NULL : &c->batch->item[*slot - 1];
+        if (item == NULL ||
+            (item->key_len == len && (len == 0 || memcmp(item->key, key, len) == 0))) {
+            return slot;
+        }
+    }
 }
 
 static int order_items(const void *a, const void *b, void *arg)
 {
-    const struct sql_store_change *c = arg;
-    const struct dr_batch *batch = c->batch;
-    uint64_t x = *(const uint64_t *)a;
-    uint64_t y = *(const uint64_t *)b;
-    int order = compare_keys(batch->item[x].key, batch->item[x].key_len, batch->item[y].key,
-                             batch->item[y].key_len);
-    return order != 0 ? order : x < y ? -1 : x > y;
+    const uint64_t *first = arg;
+    const uint64_t x = *(const uint64_t *)a;
+    const uint64_t y = *(const uint64_t *)b;
+    return first[x] != first[y] ? (first[x] < first[y] ? -1 : 1) : (x > y) - (x < y);
 }
 
 void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
 {
+    bool has_doubles = false;
     c->batch = b;
     c->arena = c->arena != NULL ? c->arena : dr_arena_create(CHANGE_BLOCK_BYTES);
     c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, b->count + 1);
+    for (c->slot_count = 1; c->slot_count <= 2 * b->count;) {
+        c->slot_count *= 2;
+    }
+    c->slot = dr_arena_alloc(c->arena, c->slot_count * sizeof *c->slot);
+    memset(c->slot, 0, c->slot_count * sizeof *c->slot);
+    DR_AUTO(free) uint64_t *first = dr_malloc((b->count + 1) * sizeof *first);
     for (uint64_t i = 0; i < b->count; i++) {
+        uint64_t *slot = find_slot(c, b->item[i].key, b->item[i].key_len);
         c->sorted[i] = i;
         c->state[i] = SQL_STORE_ABSENT;
-        c->is_double[i] = false;
+        c->is_double[i] = *slot != 0;
+        has_doubles = has_doubles || c->is_double[i];
+        *slot = c->is_double[i] ? *slot : i + 1;
+        first[i] = *slot;
     }
-    qsort_r(c->sorted, b->count, sizeof *c->sorted, order_items, c);
-    for (uint64_t i = 1; i < b->count; i++) {
-        const struct dr_item *x = &b->item[c->sorted[i - 1]];
-        const struct dr_item *y = &b->item[c->sorted[i]];
-        c->is_double[c->sorted[i]] = compare_keys(x->key, x->key_len, y->key, y->key_len) == 0;
+    if (has_doubles) {
+        qsort_r(c->sorted, b->count, sizeof *c->sorted, order_items, first);
     }
 }
 
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
                          uint64_t *at_out)
 {
-    uint64_t low = 0;
-    uint64_t high = c->batch->count;
-    while (low < high) {
-        uint64_t middle = low + (high - low) / 2;
-        const struct dr_item *item = &c->batch->item[c->sorted[middle]];
-        if (compare_keys(item->key, item->key_len, key, len) < 0) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    if (low == c->batch->count) {
-        return false;
-    }
-    const struct dr_item *item = &c->batch->item[c->sorted[low]];
-    *at_out = c->sorted[low];
-    return compare_keys(item->key, item->key_len, key, len) == 0;
+    const uint64_t slot = *find_slot(c, key, len);
+    *at_out = slot == 0 ? 0 : slot - 1;
+    return slot != 0;
 }
 
 void sql_store_settle_doubles(struct sql_store_change *c)

@@ -349,7 +349,8 @@ struct sql_store_change {
     struct sql_store_walk walk;
     struct sql_store_table *table;
     struct dr_value *key;        /* key_count values of each item */
-    uint64_t *sorted;            /* items in order of their keys' bytes */
+    uint64_t *sorted;            /* the items, with each double after the first of its key */
+    uint64_t *slot, slot_count;  /* a hash table of the keys: an item's number plus 1, or 0 */
     enum sql_store_state *state; /* of each item */
     bool *is_double;             /* the same key stands earlier in the batch */
     struct dr_str text;
