@@ -443,8 +443,9 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (f->moment != NULL && other.serving == NULL && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
-    DR_TRY(count_rows(s, f, w->spec.is_slice || other.serving != NULL || other.listing != NULL, c,
-                      err));
+    const bool is_narrow = w->spec.is_slice || other.serving != NULL || other.listing != NULL ||
+                           (w->table->is_partitioned && w->spec.where != NULL); /* it may prune */
+    DR_TRY(count_rows(s, f, is_narrow, c, err));
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
         dr_sql_is_many(c->rows_matched, c->rows_total)) {
