@@ -43,15 +43,31 @@ enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES],
 
 /* ---- rights ---- */
 
-static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *err)
+struct reading {
+    struct remote_request request;
+    const char *key;
+    size_t got;
+};
+
+static enum dr_code run_reading(struct remote_request *r, struct dr_err *err)
 {
     char data[REMOTE_NAME_BYTES];
+    struct reading *g = (struct reading *)r;
+    return dr_s3_get(r->s3, g->key, 0, data, sizeof data, remote_limit_ms(0), &g->got, err);
+}
+
+static enum dr_code read_back(struct dr_s3 *s3, const char *key, struct dr_err *err)
+{
+    char prefix[REMOTE_NAME_BYTES];
     DR_AUTO(remote_objects) struct remote_objects list = {0};
-    size_t got = 0;
-    DR_TRY(dr_s3_get(s3, key, 0, data, sizeof data, remote_limit_ms(0), &got, err));
-    (void)snprintf(data, sizeof data, "%.*s", (int)strlen(key) - 1, key);
-    DR_TRY(remote_list(s3, data, true, &list, err));
-    if (got != strlen(key) || list.count == 0) {
+    struct reading read = {.request = {.run = run_reading, .s3 = s3}, .key = key};
+    (void)snprintf(prefix, sizeof prefix, "%.*s", (int)strlen(key) - 1, key);
+    remote_start(&read.request);
+    const enum dr_code listed = remote_list(s3, prefix, true, &list, err);
+    const enum dr_code rc = remote_finish(&read.request, listed == DR_OK ? err : NULL);
+    DR_TRY(listed);
+    DR_TRY(rc);
+    if (read.got != strlen(key) || list.count == 0) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: does not show an object that was just written",
                        dr_s3_url(s3));
     }
