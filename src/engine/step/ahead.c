@@ -12,7 +12,7 @@
 #include "store/legal_hold.h"
 
 enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
-enum { BATCHES_ALONE = 3 };
+enum { BATCHES_ALONE = 3, BRAKED_READS_MAX = 2 };
 
 struct early_batch {
     struct dr_batch *batch;
@@ -85,7 +85,8 @@ bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
     a->from++;
     dr_batch_swap(run->env->batch, e->batch);
     run->frame = e->frame;
-    report->is_full = e->is_full;
+    /* A braked step grows its batches only after it has timed one of the present size. */
+    report->is_full = e->is_full && budget->is_unbraked;
     return true;
 }
 
@@ -105,7 +106,8 @@ static void *read_on(void *arg)
     struct ahead *a = run->early;
     struct dr_store *store = a->store != NULL ? a->store : run->env->session.store;
     const struct open_frame current = run->frame;
-    for (; a->upto - a->from < a->depth; a->upto++) {
+    const uint64_t most = a->upto + (a->budget.is_unbraked ? DEPTH_MAX : BRAKED_READS_MAX);
+    for (; a->upto - a->from < a->depth && a->upto < most; a->upto++) {
         const struct dr_batch *last =
             a->from == a->upto ? run->env->batch : at(a, a->upto - 1)->batch;
         struct early_batch *e = at(a, a->upto);
@@ -150,9 +152,11 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
         run->early = dr_calloc(1, sizeof *run->early);
     }
     struct ahead *a = run->early;
-    /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. */
-    const bool is_worthwhile =
-        budget->looked_max == 0 && (budget->may_exceed || budget->items_max == a->budget.items_max);
+    /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. A
+     * probe of one item measures the round trips, and the batches after it are larger again. */
+    const bool is_probe = budget->items_max == 1 && a->budget.items_max > 1;
+    const bool is_worthwhile = !is_probe && budget->looked_max == 0 &&
+                               (budget->may_exceed || budget->items_max == a->budget.items_max);
     a->budget = *budget;
     a->depth += a->depth == 0;
     open_second_store(run);
