@@ -14,7 +14,8 @@
 #include "engine/worker/worker_private.h"
 
 enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
-enum { HELD_WORK_MS = 3, HELD_REST_RATIO = 2, FAR_TOO_SLOW = 4 };
+enum { HELD_WORK_MS = 2, HELD_REST_RATIO = 4, HELD_ITEMS_FEW = 64, FAR_TOO_SLOW = 4 };
+enum { SYNCS_MS = 3 }; /* so much of the overhead burdens the server; the rest is the network */
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
@@ -68,26 +69,30 @@ uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, dou
                          double ms)
 {
     const double asked_ms = ms * t->sleep_ratio;
-    const double held_ms = p->is_holding_back ? (own_ms - p->overhead_ms) * HELD_REST_RATIO : 0;
+    const double busy_ms = own_ms - (p->overhead_ms > SYNCS_MS ? p->overhead_ms - SYNCS_MS : 0);
+    const double held_ms = p->is_holding_back ? busy_ms * HELD_REST_RATIO : 0;
     return (uint64_t)(held_ms > asked_ms ? held_ms : asked_ms);
 }
 
 /* The target is now as small as the noise of a sync, so both numbers move in small steps. */
 static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, bool was_full)
 {
-    const double most_ms = p->overhead_ms * 1.5;
+    const double known_ms = p->overhead_ms;
     if (is_probing(p)) {
-        p->overhead_ms = most_ms > 0 && ms > most_ms ? most_ms : ms;
+        p->overhead_ms =
+            known_ms > 0 ? (known_ms + (ms < 2 * known_ms ? ms : 2 * known_ms)) / 2 : ms;
         p->batches_since_probe = 0;
         return;
     }
     const uint64_t now = dr_pace_items(p, t);
-    const double work_ms = ms - p->overhead_ms;
+    const double target_ms = known_ms / 4 > HELD_WORK_MS ? known_ms / 4 : HELD_WORK_MS;
+    const double work_ms = ms - known_ms;
     p->batches_since_probe++;
-    if (work_ms > HELD_WORK_MS) {
-        p->items =
-            clamp_items(now - (work_ms > FAR_TOO_SLOW * HELD_WORK_MS ? now / 2 : (now + 7) / 8), t);
-    } else if (was_full) {
+    if (work_ms > FAR_TOO_SLOW * target_ms) {
+        p->items = clamp_items(now / 2, t);
+    } else if (work_ms > target_ms && now > HELD_ITEMS_FEW) {
+        p->items = clamp_items(now - now / 8, t);
+    } else if (was_full && (work_ms <= target_ms || now < HELD_ITEMS_FEW)) {
         p->items = clamp_items(now + (now + 7) / 8, t);
     }
 }
