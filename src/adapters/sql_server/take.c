@@ -29,8 +29,8 @@ struct taking {
     bool has_end;
 };
 
-/* InnoDB would lock the rows that a subquery reads. Under row security, DELETE would silently pass
- * over the rows that this login may only read. */
+/* With a subquery other than in a slice, InnoDB may lock many more rows on its way. Under row
+ * security, DELETE would silently pass over the rows that this login may only read. */
 static bool is_plain(const struct sql_store_change *c)
 {
     const struct sql_store *s = c->store;
@@ -42,12 +42,15 @@ static bool is_plain(const struct sql_store_change *c)
            !dr_sql_table_fires(t->described, is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE) &&
            (is_mask || (!t->described->has_hidden_cascade && t->child_count == 0 &&
                         sql_store_may_delete_by_expression(c))) &&
-           !t->described->may_hide_rows && (s->is_pg || !sql_store_has_subquery(&c->walk));
+           !t->described->may_hide_rows &&
+           (s->is_pg || c->walk.spec.is_slice || !sql_store_has_subquery(&c->walk));
 }
 
+/* In InnoDB a DELETE also locks the rows that its subquery reads. */
 static bool locks_first(const struct sql_store_change *c)
 {
-    return c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table);
+    return c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table) ||
+           (!c->store->is_pg && sql_store_has_subquery(&c->walk));
 }
 
 /* A pass begins with a scan, because after the first one there is seldom anything left. The scan
@@ -254,6 +257,9 @@ static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
     const struct dr_batch *batch = x->take->batch;
+    if (x->take->after_reading != NULL) {
+        x->take->after_reading(x->take->arg);
+    }
     c->batch = batch;
     DR_TRY(sql_store_decode_keys(c, err));
     for (uint64_t i = 0; i < batch->count; i++) {
@@ -277,11 +283,13 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
     }
     DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
     DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
-    DR_TRY(locks_first(c) ? change_locked(x, err) : DR_OK);
-    if (batch->is_end) {
-        DR_TRY(dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err));
+    if (!sql_store_place_write(&c->walk, &x->place, &batch->after)) {
+        return DR_UNSUPPORTED;
     }
-    return sql_store_place_write(&c->walk, &x->place, &batch->after) ? DR_OK : DR_UNSUPPORTED;
+    DR_TRY(locks_first(c) ? change_locked(x, err) : DR_OK);
+    return batch->is_end
+               ? dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err)
+               : DR_OK;
 }
 
 static enum dr_code hand_over(struct taking *x, struct dr_err *err)

@@ -16,11 +16,20 @@
 /* Short steps do without, and so do small batches, whose time goes into round trips. */
 enum { ITEMS_LEFT_MIN = 20000, BATCH_ITEMS_MIN = 250, OVERSIZE_FACTOR = 2 };
 
-/*   IDLE -> TAKING -> WAITING -> CLAIMED -> DECIDED -> OVER -> IDLE
- * TAKING and WAITING can also lead to OVER, with nothing erased. */
-enum leg_state { LEG_IDLE, LEG_TAKING, LEG_WAITING, LEG_CLAIMED, LEG_DECIDED, LEG_OVER };
+/*   IDLE -> TAKING -> (CHANGING) -> WAITING -> CLAIMED -> DECIDED -> OVER -> IDLE
+ * The states before CLAIMED can also lead to OVER, with nothing erased. */
+enum leg_state {
+    LEG_IDLE,
+    LEG_TAKING,
+    LEG_CHANGING,
+    LEG_WAITING,
+    LEG_CLAIMED,
+    LEG_DECIDED,
+    LEG_OVER
+};
 
-/* One take. Its thread owns everything here while it is TAKING or DECIDED. */
+/* One take. Its thread owns everything here while it is TAKING or DECIDED, and
+ * all but where the batch ends while it is CHANGING. */
 struct leg {
     struct relay *relay;
     enum leg_state state;
@@ -57,6 +66,11 @@ static void set_state(struct leg *l, enum leg_state state)
     (void)pthread_mutex_unlock(&l->relay->mutex);
 }
 
+static void note_read(void *arg)
+{
+    set_state(arg, LEG_CHANGING);
+}
+
 /* It holds locks, so it does not wait for longer than a batch may take. */
 static enum dr_code await_turn(void *arg, struct dr_err *err)
 {
@@ -75,7 +89,7 @@ static enum dr_code await_turn(void *arg, struct dr_err *err)
         (void)pthread_cond_wait(&r->changed, &r->mutex);
     }
     const enum dr_code verdict = l->state == LEG_DECIDED ? l->verdict : DR_STOPPED;
-    l->state = l->state == LEG_WAITING ? LEG_TAKING : l->state;
+    l->state = l->state == LEG_WAITING ? LEG_CHANGING : l->state;
     (void)pthread_mutex_unlock(&r->mutex);
     return verdict == DR_OK ? DR_OK : dr_fail(err, verdict, "the batch did not get its turn");
 }
@@ -99,13 +113,24 @@ static void *run_leg(void *arg)
 static bool claim(struct leg *l)
 {
     (void)pthread_mutex_lock(&l->relay->mutex);
-    while (l->state == LEG_TAKING) {
+    while (l->state == LEG_TAKING || l->state == LEG_CHANGING) {
         (void)pthread_cond_wait(&l->relay->changed, &l->relay->mutex);
     }
     const bool is_claimed = l->state == LEG_WAITING || l->state == LEG_CLAIMED;
     l->state = is_claimed ? LEG_CLAIMED : l->state;
     (void)pthread_mutex_unlock(&l->relay->mutex);
     return is_claimed;
+}
+
+static bool await_reading(struct leg *l)
+{
+    (void)pthread_mutex_lock(&l->relay->mutex);
+    while (l->state == LEG_TAKING) {
+        (void)pthread_cond_wait(&l->relay->changed, &l->relay->mutex);
+    }
+    const bool is_read = l->state == LEG_CHANGING;
+    (void)pthread_mutex_unlock(&l->relay->mutex);
+    return is_read;
 }
 
 static enum leg_state state_of(struct leg *l)
@@ -138,6 +163,7 @@ static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_
     l->take = (struct dr_take){.budget = &l->budget,
                                .from = &l->from,
                                .before_commit = await_turn,
+                               .after_reading = note_read,
                                .arg = l,
                                .batch = l->take.batch};
     dr_err_clear(&l->err);
@@ -264,6 +290,8 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
         run->relay->next = NULL;
         if (run->relay->takes_slices_whole && take->budget->is_unbraked) {
             begin_next(run, take->budget, NULL);
+        } else if (take->budget->is_unbraked && await_reading(l)) {
+            begin_next(run, take->budget, l->take.batch->is_end ? NULL : &l->take.batch->after);
         }
         if (claim(l) && fits_turn(l, run, take)) {
             return give_turn(l, &turn, take, err);
