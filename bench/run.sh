@@ -32,10 +32,12 @@ echo "== Redis"
 bench/bench_redis.sh build/bench "$dir/redis" "${BENCH_KEYS:-1000000}" "${BENCH_REDIS_ROUNDS:-3}"
 echo "== SQL"
 chmod o+x "$dir"
+cmake --build build/bench --target installed >/dev/null
+/usr/bin/python3 bench/bench_shapes.py build/bench/installed/bin/drover "$dir/shapes" --rows "${BENCH_SHAPE_ROWS:-500000}" --rounds "${BENCH_SHAPE_ROUNDS:-3}"
+/usr/bin/python3 bench/bench_application.py build/bench/installed/bin/drover "$dir/application" --rows "${BENCH_SQL_ROWS:-2000000}"
 bench/bench_sql.sh build/bench "$dir/sql" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_sql_rollback.py build/bench/drover "$dir/rollback" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
 python3 bench/bench_export.py build/bench/drover "$dir/export" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
-python3 bench/bench_sql_keys.py build/bench/drover "$dir/keys" "${BENCH_SQL_ROWS:-2000000}"
 python3 bench/bench_policies.py build/bench/drover "$dir/policies" "${BENCH_POLICIES:-1000}"
 python3 bench/bench_mask.py build/bench/drover "$dir/mask" "${BENCH_SQL_ROWS:-2000000}"
 python3 bench/bench_sql_move.py build/bench/drover "$dir/move" "${BENCH_SQL_ROWS:-2000000}" "${BENCH_SQL_ROUNDS:-1}"
@@ -76,5 +78,4 @@ echo "== watching a large drop on the page"
 cmake --build build/bench --target drover-sample >/dev/null
 bench/bench_page.sh build/bench
 echo "== the installed program"
-cmake --build build/bench --target installed >/dev/null
 bench/bench_install.sh build/bench

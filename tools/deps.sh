@@ -15,7 +15,7 @@ for task in "$@"; do
     check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
     package) want="$want dpkg-dev patchelf" ;;
     demo) want="$want sqlite3" ;;
-    bench) want="$want hyperfine percona-toolkit python3-pymysql etcd-server etcd-client" ;;
+    bench) want="$want hyperfine time percona-toolkit sysbench python3-pymysql python3-psycopg2 python3-mysqldb etcd-server etcd-client" ;;
     *) echo "deps.sh: unknown task '$task'" >&2; exit 2 ;;
     esac
 done
