@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "shards/layout.h"
+#include "sql/db/sqldb_fence.h"
 
 enum { LANES_MAX = 8 };
 
@@ -11,6 +12,8 @@ struct lane {
     size_t count;
     dr_shard_work *work;
     void *arg;
+    const struct dr_sqldb_fence *fence;
+    const struct dr_sqldb_gate *gate;
     uint32_t number;
     pthread_t thread;
     bool has_thread;
@@ -22,6 +25,8 @@ struct lane {
 static void *run_lane(void *arg)
 {
     struct lane *l = arg;
+    dr_sqldb_set_fence(l->fence);
+    dr_sqldb_set_gate(l->gate);
     for (; l->at < l->count; l->at++) {
         struct dr_shard_task *task = &l->task[l->at];
         if (task->lane == l->number && (l->rc = l->work(l->arg, task, &l->err)) != DR_OK) {
@@ -53,7 +58,13 @@ enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count, dr_sha
     const uint32_t lanes = assign_lanes(task, count);
     for (uint32_t i = 0; i < lanes; i++) {
         struct lane *l = &lane[i];
-        *l = (struct lane){.task = task, .count = count, .work = work, .arg = arg, .number = i};
+        *l = (struct lane){.task = task,
+                           .count = count,
+                           .work = work,
+                           .arg = arg,
+                           .fence = dr_sqldb_fence(),
+                           .gate = dr_sqldb_gate(),
+                           .number = i};
         l->has_thread = i > 0 && pthread_create(&l->thread, NULL, run_lane, l) == 0;
     }
     for (uint32_t i = 0; i < lanes; i++) {

@@ -37,7 +37,6 @@ enum dr_store_can {
     DR_CAN_ROUTE = 1 << 10,       /* ranges are reached through a router: wherever their chunks
                                      live now, and in however many parts */
     DR_CAN_WITNESS = 1 << 11,     /* a probe counts dr_tally.witnesses */
-    DR_CAN_TAKE_EARLY = 1 << 12,  /* a take changes nothing before its before_commit */
 };
 
 enum dr_sharding { DR_UNSHARDED, DR_SHARDED_RANGE, DR_SHARDED_HASHED };
@@ -243,7 +242,7 @@ struct dr_batch {
                          there, keys scanned that do not match; 0: as many as count */
     bool is_end;      /* nothing of the range lies behind this batch */
     bool is_layered;  /* erasing items uncovers others for the next pass, as in a tree */
-    bool may_read_on; /* the next batch may be read before this one is erased */
+    bool may_read_on; /* the next batch may be read or taken before this one is erased */
     struct dr_cursor after; /* where the next scan goes on */
     uint64_t read_mark;     /* adapter's own: state of the node when this was read */
     double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */

@@ -87,18 +87,25 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
 
 /* ---- a range of the key ---- */
 
+/* Whether one statement may name all of the batch, and hold the expression. */
+static bool is_plain_batch(const struct sql_store_change *c)
+{
+    bool is_plain = c->table->key_count > 0 && c->batch->count > 1 && c->table->is_transactional &&
+                    !c->walk.checks_references && c->range->mask == NULL &&
+                    sql_store_may_delete_by_expression(c);
+    for (uint64_t i = 0; is_plain && i < c->batch->count; i++) {
+        is_plain = !c->is_double[i];
+    }
+    return is_plain;
+}
+
 /* Whether the batch can be expressed as one range of the key. */
 static bool is_span(const struct sql_store_change *c)
 {
     const struct sql_store_table *t = c->table;
     uint64_t count = c->batch->count;
     bool is_plain = c->range->access == DR_BY_SCAN && c->walk.is_by_key && !c->walk.spec.is_slice &&
-                    t->key_count > 0 && count > 1 && t->is_transactional &&
-                    !c->walk.checks_references && c->range->mask == NULL &&
-                    sql_store_may_delete_by_expression(c);
-    for (uint64_t i = 0; is_plain && i < count; i++) {
-        is_plain = !c->is_double[i];
-    }
+                    is_plain_batch(c);
     for (uint32_t k = 0; is_plain && !c->store->is_pg && k + 1 < t->key_count; k++) {
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
@@ -217,15 +224,10 @@ void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script
  * the selection, and InnoDB would lock what its subquery reads. */
 static bool may_delete_first(const struct sql_store_change *c)
 {
-    bool is_plain = c->table->key_count > 0 && c->batch->count > 1 &&
-                    sql_store_can_delete_first(c->store, c->table) && !c->walk.checks_references &&
-                    c->range->mask == NULL && sql_store_may_delete_by_expression(c) &&
-                    (c->has_values || c->store->is_pg || !sql_store_has_subquery(&c->walk));
-    for (uint64_t i = 0; is_plain && i < c->batch->count; i++) {
-        is_plain = !c->is_double[i];
-    }
-    return is_span(c) ? sql_store_can_delete_first(c->store, c->table)
-                      : is_plain && !dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE);
+    return sql_store_can_delete_first(c->store, c->table) &&
+           (is_span(c) ||
+            (is_plain_batch(c) && !dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE) &&
+             (c->has_values || c->store->is_pg || !sql_store_has_subquery(&c->walk))));
 }
 
 /* Deletes the batch and looks at what came back. Rows that others hold end the statement at once,

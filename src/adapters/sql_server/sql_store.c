@@ -162,7 +162,7 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
     {                                                                                              \
         .scheme = (name),                                                                          \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
-               DR_CAN_WITNESS | DR_CAN_COUNT | DR_CAN_TAKE_EARLY,                                  \
+               DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
         .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
         .health = sql_store_health, .count = sql_store_count, .scan = sql_store_scan,              \
         .erase = sql_store_erase, .take = sql_store_take, .probe = sql_store_probe,                \

@@ -14,13 +14,22 @@
 #include "base/fault.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/sight.h"
+#include "store/mask.h"
 
-enum { ROWS_MIN = 33, SPANS_MAX = 16, BACK_OFF_BATCHES = 8, BLOCK_BYTES = 4096 };
+enum {
+    ROWS_MIN = 33,
+    UNRETURNED_MIN = 1000,
+    SPANS_MAX = 16,
+    BACK_OFF_BATCHES = 8,
+    BLOCK_BYTES = 4096
+};
 
 struct taking {
     struct sql_store_change change;
     struct dr_take *take;
-    uint64_t rows_max;
+    uint64_t rows_max;   /* of the span */
+    uint64_t unreturned; /* rows that were deleted without being returned */
+    bool returns_rows;
     uint32_t key_at[DR_KEY_PARTS_MAX]; /* among the returned columns */
     bool returns_key;                  /* in columns of its own, in front of the archived ones */
     struct sql_store_place place;      /* where the span begins */
@@ -65,6 +74,7 @@ static bool plan_take(struct taking *x)
     }
     x->rows_max = x->take->budget->items_max < INT32_MAX ? x->take->budget->items_max : INT32_MAX;
     x->is_inside = x->place.count == 0;
+    x->returns_rows = true;
     x->returns_key = !c->has_values;
     for (uint32_t k = 0; k < t->key_count; k++) {
         x->returns_key |= !sql_store_is_archived_plainly(&t->column[t->key[k]]);
@@ -195,6 +205,11 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
     if (locks_first(c)) {
         return dr_sql_each(&q, keep_row, x, " FOR UPDATE NOWAIT");
     }
+    if (!x->returns_rows) {
+        DR_TRY(dr_sql_send(&q, NULL, NULL));
+        x->unreturned = q.count;
+        return q.count > x->rows_max ? DR_STOPPED : DR_OK;
+    }
     dr_str_add(&q.text, " RETURNING ");
     add_returned(x, &q);
     return dr_sql_send(&q, keep_row, x);
@@ -227,7 +242,9 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)(x->take->budget->ms_max / 2);
     struct dr_batch *batch = x->take->batch;
-    for (int i = 0; i < SPANS_MAX && batch->count == 0 && !batch->is_end; i++) {
+    const uint64_t before = batch->count;
+    for (int i = 0; i < SPANS_MAX && batch->count + x->unreturned == before && !batch->is_end;
+         i++) {
         DR_TRY(find_end(x, err));
         if (dr_mono_now() > until) {
             return DR_BUSY;
@@ -240,6 +257,22 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
         batch->is_end = x->place.count == 0;
     }
     return DR_OK;
+}
+
+/* Without an archive only a first, short span returns its keys: after a lost COMMIT they tell what
+ * became of all. */
+static enum dr_code take_spans(struct taking *x, struct dr_err *err)
+{
+    const struct sql_store_change *c = &x->change;
+    const uint64_t rows_max = x->rows_max;
+    if (c->has_values || locks_first(c) || c->walk.spec.is_slice || rows_max < UNRETURNED_MIN) {
+        return take_next(x, err);
+    }
+    x->rows_max = ROWS_MIN;
+    DR_TRY(take_next(x, err));
+    x->rows_max = rows_max - x->take->batch->count;
+    x->returns_rows = false;
+    return x->take->batch->count > 0 ? take_next(x, err) : DR_OK;
 }
 
 /* ---- the transaction ---- */
@@ -277,12 +310,14 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
     DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, err) : hold_definition(c, err));
-    DR_TRY(take_next(x, err));
+    DR_TRY(take_spans(x, err));
     if (batch->count == 0) {
         return DR_OK;
     }
     DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
     DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
+    dr_mask_note_schema(c->range, batch);
+    batch->may_read_on = !c->store->info->is_pooled; /* a pool may keep a connection waiting */
     if (!sql_store_place_write(&c->walk, &x->place, &batch->after)) {
         return DR_UNSUPPORTED;
     }
@@ -298,7 +333,7 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
     struct dr_batch *batch = x->take->batch;
     c->table->was_walked = batch->is_end;
 
-    x->take->count = batch->count;
+    x->take->count = batch->count + x->unreturned;
     x->take->is_full = x->has_end;
     DR_TRY(dr_fault_pass("store.sql.take.deleted", err));
     return x->take->before_commit(x->take->arg, err);

@@ -159,6 +159,12 @@ static enum dr_code move_items(struct dr_step_run *run, struct dr_step_report *r
     return DR_OK;
 }
 
+static enum dr_code secure_taken(void *arg, struct dr_err *err)
+{
+    dr_relay_pass_on(arg);
+    return secure_batch(arg, err);
+}
+
 /* Reads and erases in one transaction, where the store can. */
 static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *budget,
                                struct dr_step_report *report, bool *is_taken_out,
@@ -176,11 +182,13 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
     }
     struct dr_take take = {.budget = &own,
                            .from = &run->cursor,
-                           .before_commit = secure_batch,
+                           .before_commit = secure_taken,
                            .await_outcome = await_outcome,
                            .arg = run,
                            .batch = b};
+    run->take = &take;
     enum dr_code rc = dr_relay_take(run, &take, err);
+    run->take = NULL;
     if (rc == DR_UNKNOWN && !run->spec.with_archive && count_absent(run) == b->count) {
         run->lease->mark.done += take.count;
     }

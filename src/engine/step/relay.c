@@ -4,7 +4,7 @@
  * the step's thread has archived that batch in its turn.
  *
  * So the archive, the checks and the commits keep their order, and a batch that does not get its
- * turn is simply rolled back. */
+ * turn is simply rolled back. The brakes are asked before its commit, not before its DELETE. */
 #include <pthread.h>
 #include <string.h>
 #include <time.h>
@@ -231,11 +231,12 @@ static void begin_next(struct dr_step_run *run, const struct dr_budget *budget,
     }
 }
 
-/* Begins what follows the batch that `take` has filled. */
-static void pass_on(struct dr_step_run *run, const struct dr_take *take)
+void dr_relay_pass_on(struct dr_step_run *run)
 {
+    const struct dr_take *take = run->take;
     const struct dr_batch *b = take->batch;
-    if (!take->budget->is_unbraked || take->count < BATCH_ITEMS_MIN) {
+    if (!take->budget->is_unbraked || !b->may_read_on || take->count < BATCH_ITEMS_MIN ||
+        dr_legal_has_holds(dr_store_legal_holds(run->env->session.store))) {
         return;
     }
     if (run->relay != NULL) {
@@ -244,20 +245,6 @@ static void pass_on(struct dr_step_run *run, const struct dr_take *take)
     } else if (run->lease->estimated >= run->lease->mark.done + take->count + ITEMS_LEFT_MIN) {
         create_relay(run);
     }
-}
-
-struct turn {
-    struct dr_step_run *run;
-    const struct dr_take *take; /* being filled */
-    enum dr_code (*secure)(void *arg, struct dr_err *err);
-    void *arg;
-};
-
-static enum dr_code pass_on_and_secure(void *arg, struct dr_err *err)
-{
-    const struct turn *t = arg;
-    pass_on(t->run, t->take);
-    return t->secure(t->arg, err);
 }
 
 static bool fits_turn(const struct leg *l, const struct dr_step_run *run,
@@ -269,13 +256,12 @@ static bool fits_turn(const struct leg *l, const struct dr_step_run *run,
            l->take.count <= take->budget->items_max * OVERSIZE_FACTOR;
 }
 
-static enum dr_code give_turn(struct leg *l, struct turn *turn, struct dr_take *take,
-                              struct dr_err *err)
+static enum dr_code give_turn(struct leg *l, struct dr_take *take, struct dr_err *err)
 {
     dr_batch_swap(take->batch, l->take.batch);
     take->count = l->take.count;
     take->is_full = l->take.is_full;
-    const enum dr_code rc = pass_on_and_secure(turn, err);
+    const enum dr_code rc = take->before_commit(take->arg, err);
     finish(l, rc);
     DR_TRY(rc);
     return l->rc == DR_OK ? DR_OK : dr_fail(err, l->rc, "%s", l->err.msg);
@@ -283,8 +269,7 @@ static enum dr_code give_turn(struct leg *l, struct turn *turn, struct dr_take *
 
 enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct dr_err *err)
 {
-    struct dr_store *store = run->env->session.store;
-    struct turn turn = {run, take, take->before_commit, take->arg};
+
     struct leg *l = run->relay == NULL ? NULL : run->relay->next;
     if (l != NULL) {
         run->relay->next = NULL;
@@ -294,7 +279,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
             begin_next(run, take->budget, l->take.batch->is_end ? NULL : &l->take.batch->after);
         }
         if (claim(l) && fits_turn(l, run, take)) {
-            return give_turn(l, &turn, take, err);
+            return give_turn(l, take, err);
         }
         finish(l, DR_STOPPED);
     }
@@ -302,15 +287,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
         finish(run->relay->next, DR_STOPPED);
         run->relay->next = NULL;
     }
-    if ((dr_store_can(store) & DR_CAN_TAKE_EARLY) != 0 &&
-        !dr_legal_has_holds(dr_store_legal_holds(store))) {
-        take->before_commit = pass_on_and_secure;
-        take->await_outcome = NULL;
-        take->arg = &turn;
-    }
-    const enum dr_code rc = dr_store_take(store, &run->spec.range, take, err);
-    take->arg = turn.arg;
-    return rc;
+    return dr_store_take(run->env->session.store, &run->spec.range, take, err);
 }
 
 void dr_relay_end(struct dr_step_run *run)

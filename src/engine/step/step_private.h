@@ -83,14 +83,15 @@ struct dr_step_run {
     struct dr_cursor cursor;
     struct passes passes;
     struct slices slices;
-    bool has_open_frame;     /* archived, outcome not known */
-    bool is_commit_put_off;  /* until the bucket knows that the frame is partial */
-    bool has_cleanup;        /* for the orphans of a batch with attached items */
-    struct open_frame frame; /* that of the environment's batch */
-    struct ahead *early;     /* NULL unless the archive is in a bucket */
-    struct relay *relay;     /* NULL until takes may overlap */
-    uint64_t item_bytes;     /* of the last batch; 0: not known */
-    uint64_t group_items;    /* an item and those attached to it, in the last batch; 0: none are */
+    bool has_open_frame;        /* archived, outcome not known */
+    bool is_commit_put_off;     /* until the bucket knows that the frame is partial */
+    bool has_cleanup;           /* for the orphans of a batch with attached items */
+    struct open_frame frame;    /* that of the environment's batch */
+    struct ahead *early;        /* NULL unless the archive is in a bucket */
+    const struct dr_take *take; /* while it runs */
+    struct relay *relay;        /* NULL until takes may overlap */
+    uint64_t item_bytes;        /* of the last batch; 0: not known */
+    uint64_t group_items; /* an item and those attached to it, in the last batch; 0: none are */
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
@@ -231,10 +232,11 @@ void dr_ahead_end(struct dr_step_run *run);
 
 /* --- relay.c: takes that begin while the one before is archived and committed --- */
 
-/* As dr_store_take for the step's range. It may use a take that was begun earlier, and begin the
- * next one. */
+/* As dr_store_take for the step's range. It may use a take that was begun earlier. */
 DR_MUST enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take,
                                    struct dr_err *err);
+/* Call before the batch of run->take is archived. Begins the one that follows, if that pays. */
+void dr_relay_pass_on(struct dr_step_run *run);
 void dr_relay_end(struct dr_step_run *run); /* rolls back what was begun */
 
 /* --- frames.c: the step's archive segment --- */

@@ -14,7 +14,7 @@
 #include "engine/worker/worker_private.h"
 
 enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
-enum { HELD_WORK_MS = 2, HELD_REST_RATIO = 4, HELD_ITEMS_FEW = 64, FAR_TOO_SLOW = 4 };
+enum { HELD_WORK_MS = 2, HELD_REST_RATIO = 4, HELD_ITEMS_FEW = 50, FAR_TOO_SLOW = 4 };
 enum { SYNCS_MS = 3 }; /* so much of the overhead burdens the server; the rest is the network */
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
@@ -32,15 +32,21 @@ static bool is_probing(const struct dr_pace *p)
 
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
 {
-    return clamp_items(is_probing(p) ? 1 : p->items == 0 ? ITEMS_FIRST : p->items, t);
+    const uint64_t items = p->items == 0 ? ITEMS_FIRST : p->items;
+    const uint64_t probe = p->is_holding_back && items >= HELD_ITEMS_FEW &&
+                                   p->overhead_ms <= (double)t->batch_target_ms
+                               ? HELD_ITEMS_FEW
+                               : 1;
+    return clamp_items(is_probing(p) ? probe : items, t);
 }
 
-/* Whoever has set a target has decided how long a batch may take. */
+/* Whoever has set a target, or tiny batches, has decided how long a batch may take. */
 void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients)
 {
     struct dr_tuning usual;
     dr_tuning_default(&usual);
-    const bool holds_back = has_clients && t->batch_target_ms == usual.batch_target_ms;
+    const bool holds_back = has_clients && t->batch_target_ms == usual.batch_target_ms &&
+                            t->batch_items_max >= HELD_ITEMS_FEW;
     if (holds_back && !p->is_holding_back) {
         p->items = p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
         p->batches_since_probe = PROBE_EVERY - 1;
@@ -74,7 +80,8 @@ uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, dou
     return (uint64_t)(held_ms > asked_ms ? held_ms : asked_ms);
 }
 
-/* The target is now as small as the noise of a sync, so both numbers move in small steps. */
+/* The target is now as small as the noise of a sync, so both numbers move in small steps. A batch
+ * of few items shows the overhead, which for a list of keys includes sending the list. */
 static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, bool was_full)
 {
     const double known_ms = p->overhead_ms;
@@ -85,16 +92,14 @@ static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, b
         return;
     }
     const uint64_t now = dr_pace_items(p, t);
-    const double target_ms = known_ms / 4 > HELD_WORK_MS ? known_ms / 4 : HELD_WORK_MS;
+    const double target_ms = known_ms / 2 > HELD_WORK_MS ? known_ms / 2 : HELD_WORK_MS;
     const double work_ms = ms - known_ms;
     p->batches_since_probe++;
-    if (work_ms > FAR_TOO_SLOW * target_ms) {
-        p->items = clamp_items(now / 2, t);
-    } else if (work_ms > target_ms && now > HELD_ITEMS_FEW) {
-        p->items = clamp_items(now - now / 8, t);
-    } else if (was_full && (work_ms <= target_ms || now < HELD_ITEMS_FEW)) {
-        p->items = clamp_items(now + (now + 7) / 8, t);
-    }
+    const uint64_t next = work_ms > FAR_TOO_SLOW * target_ms ? now / 2
+                          : work_ms > target_ms              ? now - now / 8
+                          : was_full                         ? now + (now + 7) / 8
+                                                             : now;
+    p->items = clamp_items(next < HELD_ITEMS_FEW ? HELD_ITEMS_FEW : next, t);
 }
 
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
@@ -106,7 +111,7 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
     if (read == 0) {
         return;
     }
-    if (p->is_holding_back) {
+    if (p->is_holding_back && ms <= target_ms && now >= HELD_ITEMS_FEW) {
         note_held(p, t, ms, was_full);
         return;
     }

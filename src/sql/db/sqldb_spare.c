@@ -59,8 +59,6 @@ void dr_sqldb_spare_close(bool takes_all)
     (void)pthread_mutex_unlock(&mutex);
 }
 
-/* Reading changes nothing in a session. On PostgreSQL a rollback also takes back settings and
- * temporary tables, and whatever triggers have done. */
 static _Atomic uint64_t sent[DR_SQL_DIALECTS];
 
 uint64_t dr_sqldb_own_activity(enum dr_dialect dialect)
@@ -68,6 +66,8 @@ uint64_t dr_sqldb_own_activity(enum dr_dialect dialect)
     return sent[dialect];
 }
 
+/* Reading changes nothing in a session. On PostgreSQL a rollback also takes back settings and
+ * temporary tables, and whatever triggers have done. */
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction)
 {
     static const char *const reading[] = {
