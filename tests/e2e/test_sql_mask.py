@@ -104,6 +104,16 @@ def rollback_keeps_later_changes(site):
         assert site.rows("later", "id = 4 AND phone IS NULL AND login = 'other'")
 
 
+@case("postgres", long=ALL)
+def rollback_knows_the_token_of_another_row_in_every_batch(site):
+    people(site, "copied")
+    mask(site, "copied", "id <= 280", ["email=hash"])
+    token = site.rows("copied", "id = 1", "email")[0]
+    site.sql(f"UPDATE copied SET email = '{token}' WHERE id IN (10, 150, 270);")
+    site.drover("rollback", "1", "--yes")
+    assert set(conflicts(site)) == {10, 150, 270} and len(site.rows("copied", f"email = '{token}'")) == 3
+
+
 @case("mariadb", long=ALL)
 def rollback_after_a_migration(site):
     people(site, "moved", 20)

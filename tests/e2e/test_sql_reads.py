@@ -68,7 +68,7 @@ def a_small_purge_does_not_read_a_large_table(db):
     check_small_purges(db, is_analyzed=True)
 
 
-@case("mariadb", long=INNODB)
+@case("mariadb", "postgres", long=SERVERS)
 def a_small_purge_needs_no_statistics(db):
     check_small_purges(db, is_analyzed=False)
 

@@ -194,6 +194,15 @@ def a_login_with_one_connection_finishes(db):
     db.roll_back()
 
 
+@case("postgres")
+def a_pool_is_not_asked_for_more_connections(db):
+    """A full pool would keep them waiting for the one that the step holds."""
+    words = [word + "&pgbouncer=true" if "holdBack" in str(word) else word for word in db.begin("expression")]
+    db.drover(*words, fault=CONNECTING)
+    same(db.count_writers(), 1)
+    db.check_done()
+
+
 @case("postgres", "mariadb", long=SERVERS)
 def a_new_column_in_mid_run_is_not_lost(db):
     with db.in_mid_run("expression") as process:

@@ -101,52 +101,61 @@ static enum dr_code count_all(struct sql_store *s, const struct sql_store_walk *
 }
 
 /* PostgreSQL's planner also knows a table that has grown or was never analyzed. */
-static enum dr_code estimate_rows(struct sql_store *s, const struct sql_store_table *t,
-                                  int64_t *out, struct dr_err *err)
+static uint64_t estimate_rows(struct dr_sql_script *q, const struct sql_store_table *t)
 {
+    const char *plan = q->is_pg ? dr_sql_string(q, "EXPLAIN SELECT FROM %s", t->from) : NULL;
+    const char *found = plan == NULL ? NULL : strstr(plan, " rows=");
+    const int64_t rows =
+        found == NULL ? t->rows_estimate : strtoll(found + strlen(" rows="), NULL, 10);
+    return rows > 0 ? (uint64_t)rows : 0;
+}
+
+/* An estimate that is out of date must neither make few rows seem many, nor make a plan refuse a
+ * scan. A count that stops early settles both. */
+static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_walk *w,
+                                   bool is_scan, struct dr_collection *c, struct dr_err *err)
+{
+    const uint64_t selected = c->rows_matched + c->rows_held;
+    const uint64_t least = selected < c->rows_total ? c->rows_total : selected + 1;
+    const uint64_t most = COUNTED_PER_SELECTED * selected;
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
-    const char *plan = s->is_pg ? dr_sql_string(&q, "EXPLAIN SELECT FROM %s", t->from) : NULL;
-    const char *rows = plan == NULL ? NULL : strstr(plan, " rows=");
-    *out = rows == NULL ? t->rows_estimate : strtoll(rows + strlen(" rows="), NULL, 10);
+    uint64_t rows = estimate_rows(&q, w->table);
+    c->is_total_estimated = true;
+    if (most > least && (rows < least || (is_scan && !dr_sql_is_many(c->rows_matched, rows)))) {
+        const uint64_t counted = dr_sql_count(
+            &q, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
+            w->table->from, most);
+        rows = counted < most || counted > rows ? counted : rows;
+    }
+    c->rows_total = rows > least ? rows : least;
     return q.rc;
 }
 
 enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
-                                      bool is_narrow, struct dr_collection *c, struct dr_err *err)
+                                      const struct sql_store_index *x, struct dr_collection *c,
+                                      struct dr_err *err)
 {
-    bool is_first = false;
-    int64_t estimate = 0;
+    const bool is_none = w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0;
+    const bool is_scan = x == NULL && !w->spec.is_slice && !is_none;
     DR_TRY(sql_store_count_held(s, w, &c->rows_held, err));
-    if (!is_narrow) {
+    if (is_scan && (!w->table->is_partitioned || w->spec.where == NULL)) { /* else it may prune */
         return count_all(s, w, c, err);
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
-    dr_str_addf(&q.text,
-                "SELECT (SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first), count(*) "
-                "FROM %s WHERE TRUE",
-                w->table->from, DR_SMALL_ITEMS_MAX + 1, w->table->from);
-    sql_store_add_selection(&q, w, &is_first);
+    dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first), ",
+                w->table->from, DR_SMALL_ITEMS_MAX + 1);
+    struct sql_store_walk any_index = *w;
+    any_index.index = NULL;
+    sql_store_add_count(&q, &any_index, x, false);
     DR_TRY(dr_sql_send(&q, take_counts, c));
-    const uint64_t selected = c->rows_matched + c->rows_held;
     if (c->rows_total <= DR_SMALL_ITEMS_MAX) {
         return DR_OK;
     }
-    if (selected >= c->rows_total &&
+    if (c->rows_matched + c->rows_held >= c->rows_total &&
         find_exception(s, w, sql_store_add_choice, true) != DR_EXTENT_PART) {
         return count_all(s, w, c, err);
     }
-    DR_TRY(estimate_rows(s, w->table, &estimate, err));
-    uint64_t least = selected < c->rows_total ? c->rows_total : selected + 1;
-    if (estimate < (int64_t)least) { /* it is out of date, and would make these rows seem many */
-
-        const uint64_t rows = dr_sql_count(
-            &q, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
-            w->table->from, COUNTED_PER_SELECTED * selected);
-        least = rows > least ? rows : least;
-    }
-    c->rows_total = estimate > (int64_t)least ? (uint64_t)estimate : least;
-    c->is_total_estimated = true;
-    return q.rc;
+    return estimate_total(s, w, is_scan, c, err);
 }
 
 void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,

@@ -272,6 +272,9 @@ void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_tabl
 /* MariaDB's DELETE has no FORCE INDEX, but ORDER BY with LIMIT makes it follow the key. */
 void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_table *t,
                                 uint64_t rows);
+/* "count(*) FROM ...", with the selection. `x` is an index that serves it, or NULL. */
+void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w,
+                         const struct sql_store_index *x, bool is_unreferenced);
 enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
                              struct dr_err *err);
 enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,
@@ -449,10 +452,12 @@ enum dr_code sql_store_reject_lost_objects(struct sql_store *s, struct dr_sql_ba
                                            struct dr_err *err);
 
 /* ---- count.c: what the guards ask. The walk must have no bound but the job's own. ---- */
-/* Sets the numbers of rows. `is_narrow`: an index finds the selected ones, so the total is only
- * estimated. DR_BUSY or DR_UNREACHABLE after a timeout. */
+/* Sets the numbers of rows. `x` is an index that finds the selected ones, or NULL. Unless they are
+ * found by reading the whole table, its total is only estimated. DR_BUSY or DR_UNREACHABLE after a
+ * timeout. */
 enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_store_walk *w,
-                                      bool is_narrow, struct dr_collection *c, struct dr_err *err);
+                                      const struct sql_store_index *x, struct dr_collection *c,
+                                      struct dr_err *err);
 /* After a count has failed: sets c->selected and c->rows_total. */
 void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *w,
                               struct dr_collection *c);

@@ -292,12 +292,13 @@ static enum dr_code explain_both(struct sql_store *s, struct facts *f, struct dr
 
 /* A row that was added during the count is no sign that the selection spares any, so the walk's
  * own bounds are left out. */
-static enum dr_code count_rows(struct sql_store *s, struct facts *f, bool is_narrow,
-                               struct dr_collection *c, struct dr_err *err)
+static enum dr_code count_rows(struct sql_store *s, struct facts *f,
+                               const struct sql_store_index *x, struct dr_collection *c,
+                               struct dr_err *err)
 {
     struct sql_store_walk chosen = f->walk;
     chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
-    const enum dr_code rc = sql_store_count_selected(s, &chosen, is_narrow, c, err);
+    const enum dr_code rc = sql_store_count_selected(s, &chosen, x, c, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
         sql_store_warn(&f->warning,
                        "the rows could not be counted in time; numbers are estimates. The "
@@ -432,7 +433,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (w->spec.written != NULL && strcmp(w->spec.written, DR_PURGE_NO_ROW) == 0) {
         f->explained =
             (struct sql_store_explained){.plan = "no row is selected", .uses_index = true};
-        return count_rows(s, f, true, c, err);
+        return count_rows(s, f, NULL, c, err);
     }
     DR_TRY(read_ends(s, f, err));
     DR_TRY(explain_both(s, f, err));
@@ -443,9 +444,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (f->moment != NULL && other.serving == NULL && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
-    const bool is_narrow = w->spec.is_slice || other.serving != NULL || other.listing != NULL ||
-                           (w->table->is_partitioned && w->spec.where != NULL); /* it may prune */
-    DR_TRY(count_rows(s, f, is_narrow, c, err));
+    DR_TRY(count_rows(s, f, other.serving != NULL ? other.serving : other.listing, c, err));
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
         dr_sql_is_many(c->rows_matched, c->rows_total)) {

@@ -266,7 +266,9 @@ void sql_store_add_choice(struct dr_sql_script *q, const struct sql_store_walk *
     }
     if (w->spec.last_row.parts > 0 && w->spec.last_row.parts == w->table->key_count) {
         sql_store_add_and(q, is_first);
+        dr_str_addc(&q->text, '(');
         add_last(q, w->table, w->table->key, &w->spec.last_row);
+        dr_str_add(&q->text, ") IS TRUE"); /* so that no planner reads the key's index for it */
     }
     if (w->filter != NULL) {
         sql_store_add_and(q, is_first);
@@ -334,27 +336,44 @@ void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_
 
 /* ---- count ---- */
 
+/* Without statistics PostgreSQL guesses that a third of the rows match, and would read them all. An
+ * order with a limit that it cannot see through makes it follow the index. */
+void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w,
+                         const struct sql_store_index *x, bool is_unreferenced)
+{
+    const struct sql_store_table *t = w->table;
+    const bool is_blind = q->is_pg && x != NULL && !x->shown.is_partial && t->rows_estimate <= 0;
+    bool is_first = true;
+    dr_str_add(&q->text, is_blind ? "count(*) FROM (SELECT 1" : "count(*)");
+    /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
+     * reads. */
+    add_from(q, t,
+             q->zone == NULL || w->is_by_key || w->index == NULL ? NULL : w->index->shown.name);
+    sql_store_add_selection(q, w, &is_first);
+    if (is_unreferenced) {
+        sql_store_add_unreferenced(q, w, &is_first);
+    }
+    if (is_blind) {
+        dr_str_addf(&q->text, " ORDER BY %s LIMIT (SELECT %" PRId64 ")) drover_rows",
+                    t->column[x->column[0]].quoted, INT64_MAX);
+    }
+}
+
 enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
                              struct dr_err *err)
 {
     struct sql_store *s = impl;
     struct sql_store_walk w;
-    bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     *out = 0;
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(sql_store_walk_plan(s, r, q.arena, &w, err));
     q.zone = w.spec.zone;
-    dr_str_add(&q.text, "SELECT count(*)");
-    /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
-     * reads. */
-    add_from(&q, w.table,
-             q.zone == NULL || w.is_by_key || w.index == NULL ? NULL : w.index->shown.name);
-    sql_store_add_selection(&q, &w, &is_first);
-    if (w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
-        !s->holds->is_inverted) { /* the parents of held rows are meant to stay */
-        sql_store_add_unreferenced(&q, &w, &is_first);
-    }
+    dr_str_add(&q.text, "SELECT ");
+    /* The parents of held rows are meant to stay. */
+    sql_store_add_count(&q, &w, w.is_by_key || w.is_listed ? NULL : w.index,
+                        w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
+                            !s->holds->is_inverted);
     *out = (uint64_t)dr_sql_send_number(&q);
     return q.rc;
 }
