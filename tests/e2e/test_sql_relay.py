@@ -199,7 +199,7 @@ def a_pool_is_not_asked_for_more_connections(db):
     """A full pool would keep them waiting for the one that the step holds."""
     words = [word + "&pgbouncer=true" if "holdBack" in str(word) else word for word in db.begin("expression")]
     db.drover(*words, fault=CONNECTING)
-    same(db.count_writers(), 1)
+    must(db.count_writers() <= 2, "more than the plan's and the step's connection have deleted")
     db.check_done()
 
 

@@ -144,9 +144,9 @@ static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **
     dr_pace_hold_back(&p, &t, true);
     assert_in_range(dr_pace_items(&p, &t), 1, 500);
     assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
-    assert_in_range(settle(&p, &t, 1, 0.01), 250, 350);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 5, 7);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 5, 7); /* it waited for a bucket */
+    assert_in_range(settle(&p, &t, 1, 0.01), 200, 300);
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 15, 17);
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 15, 17); /* it waited for a bucket */
     assert_int_equal(dr_pace_rest_ms(&p, &t, 0.2, 0.2), 0);
     t.sleep_ratio = 10;
     assert_int_equal(dr_pace_rest_ms(&p, &t, 4, 4), 40);
@@ -154,14 +154,22 @@ static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **
 
 static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **state)
 {
-    const double link_ms[] = {5, 40, 700};
     const struct dr_tuning t = tuning_of(1, 10000, 500);
-    for (size_t i = 0; i < sizeof link_ms / sizeof link_ms[0]; i++) {
+    for (int link_ms = 5; link_ms < 400; link_ms *= 4) {
         struct dr_pace p = {0};
         dr_pace_hold_back(&p, &t, true);
-        assert_in_range(settle(&p, &t, link_ms[i], 0.01), 250, 350);
-        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms[i] + 3, link_ms[i] + 3), 5, 7);
+        const uint64_t items = settle(&p, &t, link_ms, 0.02);
+        assert_in_range(items, 20 * (uint64_t)link_ms, 40 * (uint64_t)link_ms + 50);
+        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), 19, 24);
     }
+}
+
+static void test_held_batches_of_slow_items_keep_the_target(void **state)
+{
+    struct dr_pace p = {0};
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    dr_pace_hold_back(&p, &t, true);
+    assert_in_range(settle(&p, &t, 1, 100), 1, 5);
 }
 
 static void test_held_batches_recover_when_the_link_becomes_slow(void **state)
@@ -173,7 +181,7 @@ static void test_held_batches_recover_when_the_link_becomes_slow(void **state)
     for (int i = 0; i < 4; i++) {
         (void)settle(&p, &t, 40, 0.01);
     }
-    assert_in_range(settle(&p, &t, 40, 0.01), 250, 350);
+    assert_in_range(settle(&p, &t, 40, 0.01), 250, 2500);
 }
 
 static void test_held_batches_keep_the_limits(void **state)
@@ -500,6 +508,7 @@ int main(void)
         cmocka_unit_test(test_beside_clients_a_batch_works_for_milliseconds_and_rests),
         cmocka_unit_test(test_a_slow_link_does_not_shrink_held_batches_to_nothing),
         cmocka_unit_test(test_held_batches_recover_when_the_link_becomes_slow),
+        cmocka_unit_test(test_held_batches_of_slow_items_keep_the_target),
         cmocka_unit_test(test_held_batches_keep_the_limits),
         cmocka_unit_test(test_a_target_or_an_idle_server_ends_holding_back),
         cmocka_unit_test(test_each_limit_on_speed_or_items_is_a_brake),

@@ -55,12 +55,17 @@ static void write_look(struct dr_sql_script *q, const struct sql_store_walk *w, 
 static enum dr_extent find_exception(struct sql_store *s, const struct sql_store_walk *w,
                                      add_terms_fn *add_terms, bool is_negated)
 {
-    for (enum look look = w->table->key_count > 0 ? FROM_LAST : FROM_FIRST; look < LOOKS; look++) {
+    /* In the order of the key, PostgreSQL would read every partition that is selected whole. */
+    for (int i = w->table->is_partitioned ? -1 : 0; i < LOOKS; i++) {
+        const enum look look = i < 0 ? ANYWHERE : (enum look)i;
         int64_t found = 0;
+        if (look == FROM_LAST && w->table->key_count == 0) {
+            continue;
+        }
         DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, NULL);
         write_look(&q, w, look, add_terms, is_negated);
         const bool misses_nulls = look == ANYWHERE && is_negated;
-        if (ask(&q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
+        if (ask(&q, i != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
             return found != 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
         }
     }

@@ -153,8 +153,10 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     }
     struct ahead *a = run->early;
     /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. A
-     * probe of one item measures the round trips, and the batches after it are larger again. */
-    const bool is_probe = budget->items_max == 1 && a->budget.items_max > 1;
+     * probe of few items measures the round trips, and the batches after it are larger again. */
+    const bool is_probe = budget->items_max < a->budget.items_max &&
+                          (budget->items_max == 1 ||
+                           (!budget->is_unbraked && budget->items_max < a->budget.items_max / 2));
     const bool is_worthwhile = !is_probe && budget->looked_max == 0 &&
                                (budget->may_exceed || budget->items_max == a->budget.items_max);
     a->budget = *budget;

@@ -14,7 +14,13 @@
 #include "engine/worker/worker_private.h"
 
 enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
-enum { HELD_WORK_MS = 2, HELD_REST_RATIO = 4, HELD_ITEMS_FEW = 50, FAR_TOO_SLOW = 4 };
+enum {
+    HELD_WORK_MS = 2,
+    HELD_REST_RATIO = 4,
+    HELD_ITEMS_FEW = 50,
+    HELD_PROBE_EVERY = 256,
+    FAR_TOO_SLOW = 4
+};
 enum { SYNCS_MS = 3 }; /* so much of the overhead burdens the server; the rest is the network */
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
@@ -25,9 +31,13 @@ static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
     return n < min ? min : n > max ? max : n;
 }
 
+/* A probe makes a step discard what it has sent ahead, so held batches have few, unless they are at
+ * their smallest. */
 static bool is_probing(const struct dr_pace *p)
 {
-    return (p->overhead_ms > 0 || p->is_holding_back) && p->batches_since_probe >= PROBE_EVERY;
+    const bool is_settled = p->is_holding_back && p->items > HELD_ITEMS_FEW;
+    return (p->overhead_ms > 0 || p->is_holding_back) &&
+           p->batches_since_probe >= (is_settled ? HELD_PROBE_EVERY : PROBE_EVERY);
 }
 
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
@@ -48,8 +58,8 @@ void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_cl
     const bool holds_back = has_clients && t->batch_target_ms == usual.batch_target_ms &&
                             t->batch_items_max >= HELD_ITEMS_FEW;
     if (holds_back && !p->is_holding_back) {
-        p->items = p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
-        p->batches_since_probe = PROBE_EVERY - 1;
+        p->items = p->items > 0 && p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
+        p->batches_since_probe = HELD_PROBE_EVERY - 1;
     }
     p->is_holding_back = holds_back;
 }
