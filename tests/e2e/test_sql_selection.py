@@ -140,19 +140,23 @@ def a_table_without_a_key_is_fixed_by_whole_rows(db):
 @case(*SOME, long=ALL)
 def odd_keys_of_several_columns_fill_several_slices(db):
     text = "concat('a''\\\\', n % 600)" if db.dialect == "mariadb" else "'a''\\' || (n % 600) || '\\'"
-    db.fill("pairs", "name varchar(20), id int, at int, PRIMARY KEY (name, id)", f"{text}, n, n", 900)
-    purge_there_and_back(db, "pairs", "at < (SELECT min(at) + 700 FROM pairs)", batch=300)
+    due = 2700 if db.dialect == "postgres" else 700
+    where = f"at < (SELECT min(at) + {due} FROM pairs)"
+    db.fill("pairs", "name varchar(20), id int, at int, PRIMARY KEY (name, id)", f"{text}, n, n", due + 200)
+    purge_there_and_back(db, "pairs", where, batch=300)
     assert stored_job(db)["slices"] > 1
-    db.purge("pairs", "at < (SELECT min(at) + 700 FROM pairs)", batch=300, fault="erase.after@3=kill", code=KILLED)
+    db.purge("pairs", where, batch=300, fault="erase.after@3=kill", code=KILLED)
     db.drover("run", "1", "--yes")
-    assert ids(db, "pairs") == set(range(701, 901)) and db.items()["done"] == 700
+    assert ids(db, "pairs") == set(range(due + 1, due + 201)) and db.items()["done"] == due
 
 
 @case(*SOME, long=ALL)
 def a_tree_is_cut_across_slices(db):
+    rows = 2600 if db.dialect == "postgres" else 600
     db.fill("tree", "part int, id int, up int, PRIMARY KEY (part, id), UNIQUE (id),"
-            " FOREIGN KEY (up) REFERENCES tree(id)", "n, n, CASE WHEN n BETWEEN 551 AND 580 THEN n - 550 END")
-    purge_there_and_back(db, "tree", "id < (SELECT min(id) + 590 FROM tree)", batch=600)
+            " FOREIGN KEY (up) REFERENCES tree(id)",
+            f"n, n, CASE WHEN n BETWEEN {rows - 49} AND {rows - 20} THEN n - {rows - 50} END", rows)
+    purge_there_and_back(db, "tree", f"id < (SELECT min(id) + {rows - 10} FROM tree)", batch=600)
     assert stored_job(db)["slices"] > 1
 
 

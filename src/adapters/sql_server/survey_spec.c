@@ -100,6 +100,9 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
         dr_str_addf(&q.text, "SELECT 1%s WHERE ", from.data);
         dr_sql_add_where(&q.text, w->spec.where);
         *out = dr_sql_number(&q, " IS NOT TRUE LIMIT 1") == 0;
+        if (s->is_pg && dr_sql_forgive(&q, DR_NOT_FOUND)) { /* it names the table with its schema */
+            *out = false;
+        }
     }
     return q.rc;
 }
@@ -538,7 +541,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     warn_of_brake(s, &vitals, &f->warning);
     if (f->walk.spec.drops_partitions && has_where) {
         DR_TRY(sql_store_survey_partitions(s, &f->walk, a, &survey->sql->partitions, err));
-    } else if (f->walk.table->is_partitioned) {
+    } else if (f->walk.table->is_partitioned && !f->walk.spec.is_slice) {
         DR_TRY(add_partition_advice(s, &f->walk, has_where && c->sight == DR_SEES_ALL, &f->advice,
                                     err));
     }

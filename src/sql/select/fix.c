@@ -21,6 +21,7 @@ struct fixing {
     struct selection_verdict verdict;
     struct selection_list list;
     struct selection_slice slice;
+    enum selection_lookup lookup;
     struct selection_ranking ranking; /* without a table unless the newest rows are kept */
     struct dr_sql_column key[DR_KEY_PARTS_MAX];
     struct dr_str hash, reads, read_names, order, sql, literals, text;
@@ -134,7 +135,7 @@ static void add_key_column(struct fixing *x, const struct dr_sql_column *c)
     x->fixed->has_key = true;
     add_read(x, key->read);
     dr_str_addf(&x->order, "%s%s.%s", x->slice.parts > 0 ? ", " : "", x->table->quoted, c->quoted);
-    x->slice.last_type = c->base_type;
+    x->slice.column[x->slice.parts] = c;
     x->slice.name[x->slice.parts++] = key->quoted;
 }
 
@@ -146,7 +147,8 @@ static void choose_names(struct fixing *x)
     bool *is_hashed = x->verdict.is_watched;
     const bool has_key = t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX;
     bool needs_hash = false;
-    x->slice = (struct selection_slice){.dialect = t->dialect, .is_sorted = x->ranking.by == 0};
+    x->slice = (struct selection_slice){
+        .dialect = t->dialect, .lookup = x->lookup, .is_sorted = x->ranking.by == 0};
     for (uint32_t k = 0; has_key && k < t->key.count; k++) {
         add_key_column(x, &t->column[t->key.at[k]]);
         is_hashed[t->key.at[k]] = false;
@@ -322,9 +324,11 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
     const char *where = x->selection->where;
     struct selection_slice some = {.dialect = x->table->dialect, .parts = l->parts};
     enum dr_code rc = DR_OK;
+    const bool is_key = x->slice.parts == 1 && l->column[0] == x->slice.column[0];
+    some.lookup = x->lookup == SELECTION_PROBES && !is_key ? SELECTION_JOINS : x->lookup;
     for (uint32_t k = 0; k < l->parts; k++) {
         some.name[k] = l->column[k]->quoted;
-        some.last_type = l->column[k]->base_type;
+        some.column[k] = l->column[k];
     }
     for (size_t i = 0; rc == DR_OK && i < l->literal_count; i += l->parts) {
         const char *condition = NULL;
@@ -393,8 +397,26 @@ static enum dr_code check_twins(struct fixing *x, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code find_lookup(struct fixing *x, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, err);
+    if (!sql.is_pg) {
+        return DR_OK;
+    }
+    dr_sql_bind_text(&sql, x->table->quoted);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &sql, "SELECT relhassubclass, EXISTS (SELECT FROM pg_partition_tree(t.oid) JOIN "
+              "pg_catalog.pg_foreign_table ON ftrelid = relid) FROM pg_catalog.pg_class t WHERE "
+              "t.oid = to_regclass(?::text)");
+    if (rows.count > 0 && rows.at[0][1].number == 0) {
+        x->lookup = rows.at[0][0].number == 0 ? SELECTION_PROBES : SELECTION_JOINS;
+    }
+    return sql.rc;
+}
+
 static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
+    DR_TRY(find_lookup(x, err));
     choose_names(x);
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
     DR_TRY(x->selection->list != NULL ? collect_listed(x, err)

@@ -67,15 +67,24 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
 
 /* ---- slice.c ---- */
 
-/* Builds a condition for some keys. Set the first six fields, and zero the rest. */
+/* What PostgreSQL can do with a subquery in place of a list. */
+enum selection_lookup {
+    SELECTION_LISTS, /* nothing: another database, or foreign tables, to which only lists are sent
+                      */
+    SELECTION_JOINS,
+    SELECTION_PROBES, /* one index finds each key */
+};
+
+/* Builds a condition for some keys. Set the fields up to is_sorted, and zero the rest. */
 struct selection_slice {
     enum dr_dialect dialect;
     uint32_t parts;                     /* 0: only the hash names a row */
     const char *name[DR_KEY_PARTS_MAX]; /* as SQL */
-    const char *last_type;              /* the base type of the last part */
-    const char *hash;                   /* the expression that gives a row's hash, or NULL */
-    bool is_sorted;                     /* keys come in the server's order */
-    struct dr_str keys, hashes, prefix, next_prefix, first, last;
+    const struct dr_sql_column *column[DR_KEY_PARTS_MAX];
+    enum selection_lookup lookup;
+    const char *hash; /* the expression that gives a row's hash, or NULL */
+    bool is_sorted;   /* keys come in the server's order */
+    struct dr_str keys, rows, hashes, prefix, next_prefix, first, last;
     uint64_t count, groups, group_count;
     bool is_array; /* the open group */
 };

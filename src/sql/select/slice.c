@@ -3,7 +3,8 @@
  *
  *     (a = 1 AND b IN (4, 5) OR a = 2 AND b IN (3)) AND hash IN (...)
  *
- * Every planner finds that form by the key's index, and its literals need no casts. */
+ * Every planner finds that form by the key's index, and its literals need no casts. PostgreSQL is
+ * quicker with arrays, and with VALUES in place of many ORs. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,18 +34,59 @@ static size_t measure_element(const struct selection_slice *s, const char *liter
         const char *type;
         int64_t most;
     } integers[] = {{"int8", INT64_MAX}, {"int4", INT32_MAX}, {"int2", INT16_MAX}};
+    const char *type = s->column[s->parts - 1]->base_type;
     const char *bare = literal + (*literal == '\'');
     const size_t len = strspn(bare, "0123456789abcdefABCDEF-");
     if (s->dialect != DR_SQL_POSTGRES || strcmp(bare + len, bare == literal ? "" : "'") != 0) {
         return 0;
     }
     for (size_t i = 0; i < sizeof integers / sizeof integers[0]; i++) {
-        if (strcmp(s->last_type, integers[i].type) == 0) {
+        if (strcmp(type, integers[i].type) == 0) {
             const long long n = strtoll(bare, NULL, 10);
             return n > -integers[i].most && n < integers[i].most ? len : 0;
         }
     }
-    return strcmp(s->last_type, "uuid") == 0 ? len : 0;
+    return strcmp(type, "uuid") == 0 ? len : 0;
+}
+
+/* For thousands of keys PostgreSQL would read all of a middling table, so a subquery hides their
+ * number. It is VALUES, because a slice with the word SELECT is not asked again in a purge with
+ * children. */
+static bool is_hidden(const struct selection_slice *s)
+{
+    return s->lookup == SELECTION_PROBES && s->parts == 1;
+}
+
+static void close_array(struct selection_slice *s)
+{
+    const char *type = s->is_array ? s->column[s->parts - 1]->base_type : NULL;
+    if (s->is_array && is_hidden(s)) {
+        dr_str_addf(&s->keys, "}'::%s[]))::%s[]", type, type);
+    } else if (s->is_array) {
+        dr_str_add(&s->keys, "}'");
+    }
+    s->is_array = false;
+}
+
+/* Whether the keys are also written as rows of VALUES. */
+static bool has_rows(const struct selection_slice *s)
+{
+    return s->parts > 1 ? s->lookup != SELECTION_LISTS
+                        : is_hidden(s) && s->column[0]->logical == DR_LOGICAL_TEXT;
+}
+
+/* The first row gives the types. A listed number keeps its own, since it may not fit. */
+static void add_row(struct selection_slice *s, const char *const *literal)
+{
+    for (uint32_t k = 0; k < s->parts; k++) {
+        const bool is_cast = s->count == 0 && strchr("-0123456789", *literal[k]) == NULL;
+        dr_str_add(&s->rows, k > 0 ? "," : s->count == 0 ? "(" : ",(");
+        dr_str_add(&s->rows, literal[k]);
+        if (is_cast) {
+            dr_str_addf(&s->rows, "::%s", s->column[k]->cast_type);
+        }
+    }
+    dr_str_addc(&s->rows, ')');
 }
 
 static void add_key(struct selection_slice *s, const char *const *literal)
@@ -60,8 +102,12 @@ static void add_key(struct selection_slice *s, const char *const *literal)
         (s->dialect == DR_SQL_MARIADB && s->group_count == MARIADB_GROUP_MAX) ||
         s->is_array != (element_len > 0)) {
         const char *between = s->groups % GROUPS_IN_A_ROW == 0 ? ")) OR (" : ") OR ";
-        dr_str_addf(&s->keys, "%s%s%s%s %s", s->is_array ? "}'" : "", s->count == 0 ? "(" : between,
-                    prefix, s->name[last], element_len > 0 ? "= ANY ('{" : "IN (");
+        const char *open = element_len == 0 ? "IN ("
+                           : is_hidden(s)   ? "= ANY ((VALUES ('{"
+                                            : "= ANY ('{";
+        close_array(s);
+        dr_str_addf(&s->keys, "%s%s%s %s", s->count == 0 ? "(" : between, prefix, s->name[last],
+                    open);
         replace(&s->prefix, prefix);
         s->is_array = element_len > 0;
         s->groups++;
@@ -83,6 +129,9 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal)
     if (s->parts > 0) {
         add_key(s, literal);
     }
+    if (has_rows(s)) {
+        add_row(s, literal);
+    }
     if (s->hash != NULL) {
         dr_str_add(&s->hashes, s->count == 0 ? "" : ",");
         dr_str_add(&s->hashes, literal[s->parts]);
@@ -93,7 +142,8 @@ void selection_slice_add(struct selection_slice *s, const char *const *literal)
 bool selection_slice_is_full(const struct selection_slice *s)
 {
     return s->count >= (s->parts == 0 ? KEYLESS_MAX : DR_PURGE_SLICE_KEYS_MAX) ||
-           s->groups >= GROUPS_MAX || s->keys.len + s->hashes.len >= BYTES_MAX;
+           (has_rows(s) ? s->rows.len + s->hashes.len >= BYTES_MAX
+                        : s->groups >= GROUPS_MAX || s->keys.len + s->hashes.len >= BYTES_MAX);
 }
 
 void selection_slice_take(struct selection_slice *s, struct dr_str *out)
@@ -104,8 +154,16 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
         dr_str_addf(out, "%s BETWEEN %s AND %s AND ", s->name[0], dr_str_text(&s->first),
                     dr_str_text(&s->last));
     }
-    if (s->parts > 0) {
-        dr_str_addf(out, "(%s%s)))", dr_str_text(&s->keys), s->is_array ? "}'" : "");
+    close_array(s);
+    if (has_rows(s) && s->parts == 1) {
+        dr_str_addf(out, "%s = ANY (ARRAY(VALUES %s))", s->name[0], s->rows.data);
+    } else if (has_rows(s) && s->groups > GROUPS_IN_A_ROW) { /* it plans a long OR very slowly */
+        for (uint32_t k = 0; k < s->parts; k++) {
+            dr_str_addf(out, "%s%s", k == 0 ? "(" : ", ", s->name[k]);
+        }
+        dr_str_addf(out, ") IN (VALUES %s)", s->rows.data);
+    } else if (s->parts > 0) {
+        dr_str_addf(out, "(%s)))", dr_str_text(&s->keys));
     }
     if (s->hash != NULL) { /* IS TRUE keeps MariaDB from making a join of it */
         dr_str_addf(out, "%s(%s IN (%s)) IS TRUE", s->parts > 0 ? " AND " : "", s->hash,
@@ -113,13 +171,14 @@ void selection_slice_take(struct selection_slice *s, struct dr_str *out)
     }
     dr_str_clear(&s->keys);
     dr_str_clear(&s->hashes);
+    dr_str_clear(&s->rows);
     s->count = s->groups = 0;
-    s->is_array = false;
 }
 
 void selection_slice_fini(struct selection_slice *s)
 {
-    struct dr_str *all[] = {&s->keys, &s->hashes, &s->prefix, &s->next_prefix, &s->first, &s->last};
+    struct dr_str *all[] = {&s->keys,        &s->rows,  &s->hashes, &s->prefix,
+                            &s->next_prefix, &s->first, &s->last};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         dr_str_fini(all[i]);
     }
