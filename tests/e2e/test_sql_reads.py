@@ -73,6 +73,40 @@ def a_small_purge_needs_no_statistics(db):
     check_small_purges(db, is_analyzed=False)
 
 
+@case("postgres", long=SERVERS)
+def a_long_list_of_keys_does_not_read_the_table(db):
+    keys = pathlib.Path(db.folder + "-keys")
+    uuid = "uuid" if db.kind == "postgres" else "char(32)"
+    for columns, values, key in ((f"id {uuid} PRIMARY KEY", f"CAST(md5(concat(n)) AS {uuid})", "id"),
+                                 ("id varchar(40) PRIMARY KEY", "concat('it''s ', md5(concat(n)))", "id"),
+                                 ("a int, b int, c int, PRIMARY KEY (a, b, c)", "n % 100, n, 5", "a, b, c")):
+        create(db, "listed", "at int, " + columns, "n, " + values, 50000, "at")
+        keys.write_text(db.sql(f"SELECT concat_ws(',', {key}) FROM listed WHERE at % 100 < 10;"))
+        reads = reads_of_purge(db, "listed", "--keys-from", keys)
+        same(db.number("SELECT count(*) FROM listed WHERE at % 100 >= 10"), db.number("SELECT count(*) FROM listed"))
+        must(db.number("SELECT count(*) FROM listed") == 45000 and reads < 150000, (columns, reads))
+
+
+@case("postgres", long=SERVERS)
+def ages_of_a_few_tenants_use_their_index(db):
+    create(db, "aged", "id int PRIMARY KEY, tenant int, at int", "n, n % 500, 1600000000 + n", 50000, "tenant, at")
+    db.sql("CREATE INDEX aged_at ON aged (at);")
+    reads = reads_of_purge(db, "aged", "--older-than", "forever", "--field", "at", "--age-per", "tenant",
+                           "--age-for", "7=1d", "--age-for", "9=2d")
+    must(db.number("SELECT count(*) FROM aged") == 49800 and reads < 10000, reads)
+
+
+@case("postgres")
+def the_newest_rows_of_a_partitioned_table_are_kept(db):
+    db.sql("CREATE TABLE parted (id int, at int, g int, PRIMARY KEY (g, at, id)) PARTITION BY RANGE (at);"
+           "CREATE TABLE parted0 PARTITION OF parted FOR VALUES FROM (0) TO (500);"
+           "CREATE TABLE parted1 PARTITION OF parted FOR VALUES FROM (500) TO (2000);"
+           "INSERT INTO parted SELECT n, n, n % 10 FROM generate_series(1, 1000) n;")
+    purge(db, "parted", "--where", "public.parted.at <= 100", "--allow-scan")
+    purge(db, "parted", "--keep-newest", "5", "--newest-by", "at", "--newest-per", "g")
+    same(db.sql("SELECT min(at), count(*) FROM parted;").split(), ["951", "50"])
+
+
 @case("mariadb", "postgres", long=ALL)
 def the_guard_refuses_all_rows_and_passes_all_but_one(db):
     keys = pathlib.Path(db.folder + "-keys")

@@ -68,6 +68,8 @@ static const struct dialect {
         },
 };
 
+enum { REPEATED_TENANTS_MAX = 999, REPEATED_GROUPS_MAX = 100 };
+
 struct writing {
     const struct dr_sql_age *x;
     struct dr_sql_table *table;
@@ -306,25 +308,39 @@ static void add_lower_end(struct writing *w)
     }
 }
 
+/* "tenant IN (...)" */
+static enum dr_code add_tenants(struct writing *w, const struct dr_age_group *group,
+                                struct dr_err *err)
+{
+    const char *tenant = w->x->age->tenant;
+    struct selection_list l = {.table = w->table, .arena = w->x->arena, .parts = 1};
+    DR_TRY(selection_find_column(w->table, "older_than.tenant", tenant, &l.column[0], err));
+    enum dr_code rc = DR_OK;
+    dr_str_addf(&w->sql, "%s IN (", l.column[0]->quoted);
+    for (size_t i = 0; rc == DR_OK && i < group->count; i++) {
+        const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
+        rc = doubt == NULL ? selection_list_add(&l, &group->tenant[i], "tenant", i, err)
+                           : dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", tenant,
+                                     group->tenant[i], doubt);
+        dr_str_addf(&w->sql, "%s%c", rc == DR_OK ? l.literal[l.literal_count - 1] : "",
+                    i + 1 < group->count ? ',' : ')');
+    }
+    dr_free(l.literal);
+    return rc;
+}
+
 /* "CASE WHEN tenant IN (...) THEN ... END", with each group's condition or its number. The longest
  * age is first, in case the server takes two of the names for the same. */
 static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err *err)
 {
     const struct dr_age *age = w->x->age;
-    struct selection_list l = {.table = w->table, .arena = w->x->arena, .parts = 1};
-    enum dr_code rc =
-        selection_find_column(w->table, "older_than.tenant", age->tenant, &l.column[0], err);
     dr_str_add(&w->sql, "CASE");
-    for (size_t g = 0; rc == DR_OK && g <= age->group_count; g++) {
+    for (size_t g = 0; g <= age->group_count; g++) {
         const struct dr_age_group *group = g < age->group_count ? &age->group[g] : NULL;
-        dr_str_addf(&w->sql, group == NULL ? " ELSE " : " WHEN %s IN (", l.column[0]->quoted);
-        for (size_t i = 0; rc == DR_OK && group != NULL && i < group->count; i++) {
-            const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
-            rc = doubt == NULL ? selection_list_add(&l, &group->tenant[i], "tenant", i, err)
-                               : dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s",
-                                         age->tenant, group->tenant[i], doubt);
-            dr_str_addf(&w->sql, "%s%s", rc == DR_OK ? l.literal[l.literal_count - 1] : "",
-                        i + 1 < group->count ? "," : ") THEN ");
+        dr_str_add(&w->sql, group == NULL ? " ELSE " : " WHEN ");
+        if (group != NULL) {
+            DR_TRY(add_tenants(w, group, err));
+            dr_str_add(&w->sql, " THEN ");
         }
         if (is_numbered) {
             dr_str_addf(&w->sql, "%zu", g);
@@ -333,8 +349,30 @@ static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err 
         }
     }
     dr_str_add(&w->sql, " END");
-    dr_free(l.literal);
-    return rc;
+    return DR_OK;
+}
+
+/* Where all other tenants are kept for ever, this lets an index on the tenant serve. It selects no
+ * less than the CASE does. */
+static enum dr_code add_listed_only(struct writing *w, struct dr_err *err)
+{
+    const struct dr_age *age = w->x->age;
+    size_t tenants = 0;
+    for (size_t g = 0; g < age->group_count; g++) {
+        tenants += age->group[g].count;
+    }
+    if (!age->span.is_forever || tenants > REPEATED_TENANTS_MAX ||
+        age->group_count > REPEATED_GROUPS_MAX) {
+        return DR_OK;
+    }
+    for (size_t g = 0; g < age->group_count; g++) {
+        dr_str_add(&w->sql, g == 0 ? "(" : " OR ");
+        DR_TRY(add_tenants(w, &age->group[g], err));
+        dr_str_add(&w->sql, " AND ");
+        add_before(w, age->group[g].span);
+    }
+    dr_str_add(&w->sql, ") AND ");
+    return DR_OK;
 }
 
 static enum dr_code add_condition(struct writing *w, struct dr_err *err)
@@ -347,6 +385,7 @@ static enum dr_code add_condition(struct writing *w, struct dr_err *err)
         return DR_OK;
     }
     dr_str_add(&w->sql, " AND ");
+    DR_TRY(add_listed_only(w, err));
     return add_case(w, false, err);
 }
 
