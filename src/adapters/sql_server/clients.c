@@ -4,7 +4,7 @@
  * pg_monitor when each session last did anything.
  *
  * A monitor that looks in now and then is not such a client: it takes two of the last four
- * readings. Until that is clear, the readings follow each other quickly. */
+ * readings. Until that is clear, it counts as one, and the readings follow each other quickly. */
 #include "adapters/sql_server/sql_private.h"
 #include "sql/db/sqldb_spare.h"
 
@@ -46,8 +46,10 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
                       (idle_ms >= 0 && idle_ms < passed_ms && idle_ms < RECENT_MS));
     *last =
         (struct sql_store_clients){now, activity, own, (last->were_active << 1 | is_active) & 15};
-    out->has_clients = (last->were_active & (last->were_active - 1)) != 0;
-    if (!out->has_clients && (is_active || (is_first && idle_ms >= 0))) {
+    const bool is_certain = (last->were_active & (last->were_active - 1)) != 0;
+    const bool is_likely = is_active || (is_first && idle_ms >= 0 && idle_ms < RECENT_MS);
+    out->has_clients = is_certain || is_likely;
+    if (!is_certain && (is_likely || (is_first && idle_ms >= 0))) {
         out->valid_ms = SOON_MS;
     }
     return DR_OK;

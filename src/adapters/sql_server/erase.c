@@ -207,7 +207,7 @@ bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_stor
 
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err)
 {
-    return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '50ms'", NULL, 0, NULL, err)
+    return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '5ms'", NULL, 0, NULL, err)
                     : DR_OK;
 }
 
@@ -331,8 +331,8 @@ enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *p
 static enum dr_code erase_at_once(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
     *is_done_out = false;
-    if (may_delete_first(c)) {
-        return delete_first(c, is_done_out, err);
+    if (may_delete_first(c)) { /* after a failed take, rows are likely to be locked again */
+        return c->store->takes_skipped > 0 ? DR_OK : delete_first(c, is_done_out, err);
     }
     if (!is_span(c)) {
         return DR_OK;

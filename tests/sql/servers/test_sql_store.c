@@ -706,6 +706,7 @@ static void only_a_busy_session_of_another_process_is_a_client(void **state)
     struct side *s = *state;
     const struct client c = start_client(s, "SELECT 1");
     make_numbers(s, "t", 1);
+    (void)has_clients(s, NULL); /* the client has only just logged in */
     for (int i = 0; i < READINGS; i++) {
         for (int n = 0; n < 30; n++) {
             assert_ok(s, dr_sqldb_begin(s->db, &s->err));
