@@ -13,8 +13,8 @@ import time
 from typing import Callable
 
 import shapes
-from bench_shapes import KINDS, settle
-from bench_sql import OPTIONS, run
+from bench_shapes import KINDS, run, settle
+from bench_sql import OPTIONS
 from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
 
 CLIENTS, WARM_UP_S, IDLE_S = 4, 1, 8
@@ -61,7 +61,8 @@ def beside_pgbench(job: shapes.Job, rate: int, work: Callable[[], object]) -> fl
     latencies = []
     for path in glob.glob(prefix + ".*"):
         with open(path, encoding="ascii") as f:
-            latencies += [int(word[2]) / 1000 for word in map(str.split, f) if float(f"{word[4]}.{word[5]:0>6}") > begin]
+            latencies += [int(word[2]) / 1000 for word in map(str.split, f)
+                          if int(word[4]) + int(word[5]) / 1e6 > begin]
         os.remove(path)
     return sorted(latencies)[len(latencies) * 99 // 100]
 

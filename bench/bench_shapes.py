@@ -5,14 +5,22 @@ import argparse
 import os
 import shutil
 import statistics
+import subprocess
 import time
 from typing import Callable
 
 import shapes
-from bench_sql import BATCH, OPTIONS, run
+from bench_sql import BATCH, OPTIONS
 from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
 
 KINDS = ("postgres", "mariadb", "mysql")
+
+
+def run(*command: object) -> None:
+    """Shows what the program has said only if it fails."""
+    done = subprocess.run([str(word) for word in command], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f"{command[0]} ended with {done.returncode}: {done.stderr.decode()}")
 
 
 def run_drover(program: str, job: shapes.Job) -> int:

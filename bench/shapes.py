@@ -33,7 +33,7 @@ SHAPES = (Shape("backlog", "integer", "age", 50), Shape("backlog-uuid", "uuid", 
 def create(db: Database, name: str, key: str) -> str:
     is_pg = db.dialect == "postgres"
     key_type = "bigint" if key == "integer" else "uuid" if is_pg else "char(36) CHARACTER SET ascii"
-    return (f"DROP TABLE IF EXISTS {name}; CREATE TABLE {name} (id {key_type} NOT NULL {'' if is_pg else 'PRIMARY KEY'},"
+    return (f"DROP TABLE IF EXISTS {name}; CREATE TABLE {name} (id {key_type} {'NOT NULL' if is_pg else 'PRIMARY KEY'},"
             f" account int NOT NULL, at {'timestamp' if is_pg else 'datetime'} NOT NULL, who varchar(40) NOT NULL,"
             " body varchar(200));")
 
@@ -84,7 +84,7 @@ class Job:
 
     def outcome(self) -> str:
         """What all contestants must agree on."""
-        return self.db.sql("SELECT count(*), count(body), sum(account), sum(length(who)), min(at) FROM t;")
+        return str(self.db.sql("SELECT count(*), count(body), sum(account), sum(length(who)), min(at) FROM t;"))
 
     def run_script(self) -> None:
         with open(os.path.join(self.folder, "rows.tsv"), "wb") as out, contextlib.closing(connect(self.db)) as link:

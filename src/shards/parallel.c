@@ -14,12 +14,12 @@ struct lane {
     void *arg;
     const struct dr_sqldb_fence *fence;
     const struct dr_sqldb_gate *gate;
-    uint32_t number;
     pthread_t thread;
-    bool has_thread;
     size_t at; /* the task that has failed, or `count` */
+    uint32_t number;
     enum dr_code rc;
     struct dr_err err;
+    bool has_thread;
 };
 
 static void *run_lane(void *arg)

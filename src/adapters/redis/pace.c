@@ -46,7 +46,7 @@ static enum dr_code listen_to(struct redis_store *s, struct redis_node *n, bool 
  * more than `hold_us`, and smaller packets would not change that. */
 static enum dr_code measure_ping(struct redis_node *n, struct dr_err *err)
 {
-    int64_t sorted_us[PINGS];
+    int64_t sorted_us[PINGS] = {0};
     for (int count = 0; count < PINGS; count++) {
         int64_t spent_us = 0;
         DR_TRY(redis_node_ping(n, &spent_us, err));
