@@ -6,6 +6,7 @@
 
 #include "base/json_build.h"
 #include "base/json_scan.h"
+#include "base/str.h"
 
 enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *err)
 {
@@ -17,13 +18,35 @@ enum dr_code dr_slices_count(const char *request, uint64_t *out, struct dr_err *
     return rc;
 }
 
+/* The slice is long, and the library writes a text many times slower than this does. */
 enum dr_code dr_slices_join(const char *request, const char *slice, char **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = NULL;
-    enum dr_code rc = dr_json_parse("request", request, strlen(request), &job, err);
-    dr_json_put(&job, "slice", json_string(slice));
-    *out = job == NULL ? NULL : dr_json_text_in_order(job);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    DR_AUTO(str) struct dr_str text = {0};
+    *out = NULL;
+    DR_TRY(dr_json_parse("request", request, strlen(request), &job, err));
+    (void)json_object_del(job, "slice");
+    dr_json_put(&job, "slice", json_string(""));
+    DR_AUTO(free) char *empty = job == NULL ? NULL : dr_json_text_in_order(job);
+    if (empty == NULL) {
+        return dr_fail_text(err);
+    }
+    dr_str_addn(&text, empty, strlen(empty) - strlen("\"}"));
+    while (*slice != '\0') {
+        size_t len = 0;
+        while ((unsigned char)slice[len] >= ' ' && slice[len] != '"' && slice[len] != '\\') {
+            len++;
+        }
+        dr_str_addn(&text, slice, len);
+        slice += len;
+        if (*slice != '\0') {
+            dr_str_addf(&text, *slice < ' ' ? "\\u%04x" : "\\%c", *slice);
+            slice++;
+        }
+    }
+    dr_str_add(&text, "\"}");
+    *out = dr_strdup(text.data);
+    return DR_OK;
 }
 
 enum dr_code dr_slices_spec(const struct dr_request *r, uint64_t n, char **out, struct dr_err *err)

@@ -195,6 +195,12 @@ static enum dr_code take_condition(struct fixing *x, struct selection_slice *sli
     }
     dr_str_addf(&x->text, "%s%s%s", *further == '\0' ? "" : " AND (", further,
                 *further == '\0' ? "" : ")");
+    const bool is_pg = own.dialect == DR_SQL_POSTGRES;
+    if (strchr(x->text.data, '\\') == NULL &&
+        dr_sql_check_where("", x->text.data, is_pg, NULL) == DR_OK) { /* it has that form already */
+        *out = dr_arena_strdup(x->scratch, x->text.data);
+        return DR_OK;
+    }
     return dr_sql_translate(&own, "where, with the keys filled in", x->text.data, x->scratch, out,
                             err);
 }

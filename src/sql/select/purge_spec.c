@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/json.h"
+#include "base/json_build.h"
+#include "base/json_scan.h"
 #include "sql/select/select.h"
 #include "sql/text/sqltext.h"
 
@@ -175,6 +177,29 @@ static enum dr_code read_spec(const char *schema, const json_t *job, enum dr_dia
     return rc;
 }
 
+/* A slice is most of its spec, and the library reads a text many times slower than this does. Moves
+ * one whose only escapes are quotes to `slice`, and the other text to `rest`. */
+static bool split_slice(const char *text, struct dr_str *slice, struct dr_str *rest)
+{
+    const struct dr_json_span found =
+        dr_json_scan_member((struct dr_json_span){text, strlen(text)}, "slice");
+    if (found.at == NULL || *found.at != '"') {
+        return false;
+    }
+    const char *end = found.at + found.len - 1;
+    for (const char *at = found.at + 1; at < end;) {
+        const char *escape = memchr(at, '\\', (size_t)(end - at));
+        if (escape != NULL && escape[1] != '"') {
+            return false;
+        }
+        dr_str_addn(slice, at, (size_t)((escape != NULL ? escape : end) - at));
+        dr_str_add(slice, escape != NULL ? "\"" : "");
+        at = escape != NULL ? escape + 2 : end;
+    }
+    dr_str_addf(rest, "%.*s%s", (int)(found.at + 1 - text), text, end);
+    return true;
+}
+
 enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_dialect dialect,
                                  struct dr_arena *a, struct dr_purge_spec *out, struct dr_err *err)
 {
@@ -183,6 +208,14 @@ enum dr_code dr_purge_spec_parse(const char *text, const char *schema, enum dr_d
     if (text == NULL) {
         return DR_OK;
     }
+    DR_AUTO(str) struct dr_str slice = {0};
+    DR_AUTO(str) struct dr_str rest = {0};
+    const bool is_split = split_slice(text, &slice, &rest);
+    text = is_split ? rest.data : text;
     DR_TRY(dr_json_parse("request", text, strlen(text), &job, err));
+    if (is_split) {
+        DR_TRY(
+            dr_json_set(job, "slice", json_stringn_nocheck(dr_str_text(&slice), slice.len), err));
+    }
     return read_spec(schema, job, dialect, a, out, err);
 }
