@@ -97,6 +97,38 @@ def ages_of_a_few_tenants_use_their_index(db):
 
 
 @case("postgres")
+def a_listed_key_is_not_cut_to_fit_its_domain(db):
+    keys = pathlib.Path(db.folder + "-keys")
+    db.sql("CREATE DOMAIN code AS varchar(5) CHECK (VALUE <> 'bad'); CREATE DOMAIN amount AS numeric(6, 2);"
+           "CREATE TABLE coded (id code PRIMARY KEY); INSERT INTO coded VALUES ('ABCDE'), ('ZZZZ'), ('C');"
+           "CREATE TABLE priced (a int, p amount, PRIMARY KEY (a, p));"
+           "INSERT INTO priced SELECT n, 1.23 FROM generate_series(1, 40) n;")
+    for table, listed, left in (("coded", "ABCDE-OTHER\n", 3), ("coded", "bad\nZZZZ\n", 2),
+                                ("priced", "".join(f"{n},1.234\n" for n in range(1, 31)), 40)):
+        keys.write_text(listed)
+        purge(db, table, "--keys-from", keys)
+        same(db.number(f"SELECT count(*) FROM {table}"), left)
+
+
+@case("postgres", "mariadb")
+def an_irreversible_purge_fills_its_batches_along_any_index(db):
+    for values in "n", "floor(n / 100)":
+        create(db, "filled", "id int PRIMARY KEY, at int", f"n, {values}", 12000, "at")
+        purge(db, "filled", "--where", "id <= 11000 AND at >= 0", "--key", "at", "--irreversible",
+              "--batch-min", "1000", "--batch-max", "1000", fault="erase.after@20=kill")
+        same((db.number("SELECT count(*) FROM filled"), db.items()["done"]), (1000, 11000))
+
+
+@case("postgres")
+def a_login_that_cannot_lock_rows_survives_a_batch_that_was_too_large(db):
+    create(db, "grown", "id int PRIMARY KEY, note text", "n, repeat('x', CASE WHEN n > 600 THEN 2000 ELSE 1 END)", 3000,
+           "id")
+    db.sql("REVOKE UPDATE ON grown FROM drover;")
+    purge(db, "grown", "--where", "id <= 2500", "--batch-bytes", "200000")
+    same(db.number("SELECT count(*) FROM grown"), 500)
+
+
+@case("postgres")
 def the_newest_rows_of_a_partitioned_table_are_kept(db):
     db.sql("CREATE TABLE parted (id int, at int, g int, PRIMARY KEY (g, at, id)) PARTITION BY RANGE (at);"
            "CREATE TABLE parted0 PARTITION OF parted FOR VALUES FROM (0) TO (500);"

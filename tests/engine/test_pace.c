@@ -160,7 +160,8 @@ static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **stat
         dr_pace_hold_back(&p, &t, true);
         const uint64_t items = settle(&p, &t, link_ms, 0.02);
         assert_in_range(items, 20 * (uint64_t)link_ms, 40 * (uint64_t)link_ms + 50);
-        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), 19, 24);
+        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), link_ms + 15,
+                        link_ms + 22);
     }
 }
 

@@ -115,8 +115,8 @@ static uint64_t estimate_rows(struct dr_sql_script *q, const struct sql_store_ta
     return rows > 0 ? (uint64_t)rows : 0;
 }
 
-/* An estimate that is out of date must neither make few rows seem many, nor make a plan refuse a
- * scan. A count that stops early settles both. */
+/* Whether a scan needs consent must not rest on an estimate, and one below the rows that were seen
+ * is of no use. A count that stops early then tells whether many rows are selected. */
 static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_walk *w,
                                    bool is_scan, struct dr_collection *c, struct dr_err *err)
 {
@@ -126,7 +126,9 @@ static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_w
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, err);
     uint64_t rows = estimate_rows(&q, w->table);
     c->is_total_estimated = true;
-    if (most > least && (rows < least || (is_scan && !dr_sql_is_many(c->rows_matched, rows)))) {
+    const bool may_matter =
+        is_scan && (!w->spec.drops_partitions || !dr_sql_is_many(c->rows_matched, rows));
+    if (most > least && (rows < least || may_matter)) {
         const uint64_t counted = dr_sql_count(
             &q, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
             w->table->from, most);

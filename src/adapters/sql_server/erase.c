@@ -205,10 +205,26 @@ bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_stor
     return t->is_transactional && (s->is_pg || can_skip_waits(s));
 }
 
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err)
+enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err)
 {
-    return s->is_pg ? dr_sqldb_exec(s->db, "SET LOCAL lock_timeout = '5ms'", NULL, 0, NULL, err)
-                    : DR_OK;
+    const char *sql =
+        is_brief ? "SET LOCAL lock_timeout = '5ms'" : "SET LOCAL lock_timeout = '50ms'";
+    return s->is_pg ? dr_sqldb_exec(s->db, sql, NULL, 0, NULL, err) : DR_OK;
+}
+
+/* A login that cannot lock rows has only the DELETE, so that is always tried, and waits longer. */
+static enum dr_code ask_locking(const struct sql_store_change *c, struct dr_err *err)
+{
+    struct sql_store_table *t = c->table;
+    if (t->is_locking_known) {
+        return DR_OK;
+    }
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    dr_sql_bind_text(&q, t->quoted);
+    t->may_lock =
+        !q.is_pg || dr_sql_number(&q, "SELECT has_any_column_privilege(?::text, 'UPDATE')") != 0;
+    t->is_locking_known = dr_sql_ok(&q);
+    return q.rc;
 }
 
 /* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
@@ -240,7 +256,8 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
     c->strangers = 0;
-    DR_TRY(sql_store_limit_lock_waits(c->store, err));
+    DR_TRY(ask_locking(c, err));
+    DR_TRY(sql_store_limit_lock_waits(c->store, c->table->may_lock, err));
     for (uint64_t from = 0; from < count; from += each) {
         const uint64_t upto = count - from < each ? count : from + each;
         bool is_first = true;
@@ -332,7 +349,10 @@ static enum dr_code erase_at_once(struct sql_store_change *c, bool *is_done_out,
 {
     *is_done_out = false;
     if (may_delete_first(c)) { /* after a failed take, rows are likely to be locked again */
-        return c->store->takes_skipped > 0 ? DR_OK : delete_first(c, is_done_out, err);
+        DR_TRY(ask_locking(c, err));
+        return c->store->takes_skipped > 0 && c->table->may_lock
+                   ? DR_OK
+                   : delete_first(c, is_done_out, err);
     }
     if (!is_span(c)) {
         return DR_OK;

@@ -106,6 +106,7 @@ struct sql_store_table {
     bool is_transactional; /* a DELETE can be rolled back */
     bool was_walked;       /* the last scan reached the end */
     bool is_restorable_known;
+    bool is_locking_known, may_lock;    /* on PostgreSQL, FOR UPDATE takes the right to update */
     struct dr_sql_condition restorable; /* read when first needed */
     struct dr_sql_legal legal;
     int64_t rows_estimate;
@@ -404,7 +405,7 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
  */
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
 /* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, struct dr_err *err);
+enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err);
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
 /* Deletes or masks those of the picked items that are locked and unchanged. */
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,

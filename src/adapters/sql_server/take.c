@@ -237,14 +237,37 @@ static bool is_bounded(const struct taking *x)
            (where != NULL && dr_sql_has_name(where, span_column(x)->name));
 }
 
+/* Without an archive only the first rows of a long span return their keys: after a lost COMMIT they
+ * tell what became of all. Leaves the rest of the span. */
+static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
+{
+    const struct sql_store_change *c = &x->change;
+    const uint64_t rows_max = x->rows_max;
+    const struct dr_value end = x->end;
+    if (c->has_values || locks_first(c) || c->walk.spec.is_slice || !x->has_end ||
+        rows_max < UNRETURNED_MIN) {
+        return DR_OK;
+    }
+    x->rows_max = ROWS_MIN;
+    DR_TRY(find_end(x, err));
+    if (x->has_end) {
+        DR_TRY(take_span(x, err));
+        leave_span(x);
+        x->is_inside = false;
+    }
+    x->rows_max = rows_max - x->take->batch->count;
+    x->returns_rows = x->take->batch->count == 0;
+    x->end = end;
+    x->has_end = true;
+    return DR_OK;
+}
+
 /* Ends with the first span that has rows. DR_BUSY if they lie far apart. */
 static enum dr_code take_next(struct taking *x, struct dr_err *err)
 {
     const dr_mono_ms until = dr_mono_now() + (dr_mono_ms)(x->take->budget->ms_max / 2);
     struct dr_batch *batch = x->take->batch;
-    const uint64_t before = batch->count;
-    for (int i = 0; i < SPANS_MAX && batch->count + x->unreturned == before && !batch->is_end;
-         i++) {
+    for (int i = 0; i < SPANS_MAX && batch->count == 0 && !batch->is_end; i++) {
         DR_TRY(find_end(x, err));
         if (dr_mono_now() > until) {
             return DR_BUSY;
@@ -252,27 +275,12 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
         if (!is_bounded(x)) {
             break;
         }
+        DR_TRY(take_witnesses(x, err));
         DR_TRY(take_span(x, err));
         leave_span(x);
         batch->is_end = x->place.count == 0;
     }
     return DR_OK;
-}
-
-/* Without an archive only a first, short span returns its keys: after a lost COMMIT they tell what
- * became of all. */
-static enum dr_code take_spans(struct taking *x, struct dr_err *err)
-{
-    const struct sql_store_change *c = &x->change;
-    const uint64_t rows_max = x->rows_max;
-    if (c->has_values || locks_first(c) || c->walk.spec.is_slice || rows_max < UNRETURNED_MIN) {
-        return take_next(x, err);
-    }
-    x->rows_max = ROWS_MIN;
-    DR_TRY(take_next(x, err));
-    x->rows_max = rows_max - x->take->batch->count;
-    x->returns_rows = false;
-    return x->take->batch->count > 0 ? take_next(x, err) : DR_OK;
 }
 
 /* ---- the transaction ---- */
@@ -309,8 +317,9 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
-    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, err) : hold_definition(c, err));
-    DR_TRY(take_spans(x, err));
+    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, true, err)
+                           : hold_definition(c, err));
+    DR_TRY(take_next(x, err));
     if (batch->count == 0) {
         return DR_OK;
     }

@@ -17,7 +17,7 @@
 enum { ITEMS_LEFT_MIN = 20000, BATCH_ITEMS_MIN = 250, OVERSIZE_FACTOR = 2 };
 
 /*   IDLE -> TAKING -> (CHANGING) -> WAITING -> CLAIMED -> DECIDED -> OVER -> IDLE
- * The states before CLAIMED can also lead to OVER, with nothing erased. */
+ * The states before CLAIMED can also lead to OVER with nothing erased, WAITING through DECIDED. */
 enum leg_state {
     LEG_IDLE,
     LEG_TAKING,
@@ -89,7 +89,7 @@ static enum dr_code await_turn(void *arg, struct dr_err *err)
         (void)pthread_cond_wait(&r->changed, &r->mutex);
     }
     const enum dr_code verdict = l->state == LEG_DECIDED ? l->verdict : DR_STOPPED;
-    l->state = l->state == LEG_WAITING ? LEG_CHANGING : l->state;
+    l->state = l->state == LEG_WAITING ? LEG_DECIDED : l->state;
     (void)pthread_mutex_unlock(&r->mutex);
     return verdict == DR_OK ? DR_OK : dr_fail(err, verdict, "the batch did not get its turn");
 }
@@ -269,7 +269,6 @@ static enum dr_code give_turn(struct leg *l, struct dr_take *take, struct dr_err
 
 enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct dr_err *err)
 {
-
     struct leg *l = run->relay == NULL ? NULL : run->relay->next;
     if (l != NULL) {
         run->relay->next = NULL;

@@ -21,7 +21,7 @@ enum {
     HELD_PROBE_EVERY = 256,
     FAR_TOO_SLOW = 4
 };
-enum { SYNCS_MS = 3 }; /* so much of the overhead burdens the server; the rest is the network */
+enum { SYNCS_MS = 3 }; /* so much of the overhead burdens the server; the rest may be the network */
 
 static uint64_t clamp_items(uint64_t n, const struct dr_tuning *t)
 {
@@ -85,8 +85,9 @@ uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, dou
                          double ms)
 {
     const double asked_ms = ms * t->sleep_ratio;
-    const double busy_ms = own_ms - (p->overhead_ms > SYNCS_MS ? p->overhead_ms - SYNCS_MS : 0);
-    const double held_ms = p->is_holding_back ? busy_ms * HELD_REST_RATIO : 0;
+    const double unsure_ms = p->overhead_ms > SYNCS_MS ? p->overhead_ms - SYNCS_MS : 0;
+    const double held_ms =
+        p->is_holding_back ? (own_ms - unsure_ms) * HELD_REST_RATIO + unsure_ms : 0;
     return (uint64_t)(held_ms > asked_ms ? held_ms : asked_ms);
 }
 

@@ -3,8 +3,9 @@
  *
  *     (a = 1 AND b IN (4, 5) OR a = 2 AND b IN (3)) AND hash IN (...)
  *
- * Every planner finds that form by the key's index, and its literals need no casts. PostgreSQL is
- * quicker with arrays, and with VALUES in place of many ORs. */
+ * Every planner finds that form by the key's index. PostgreSQL is quicker with arrays, and with
+ * VALUES in place of many ORs. Its subqueries avoid the word SELECT, because a purge with children
+ * does not ask such a slice again. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,9 +50,8 @@ static size_t measure_element(const struct selection_slice *s, const char *liter
     return strcmp(type, "uuid") == 0 ? len : 0;
 }
 
-/* For thousands of keys PostgreSQL would read all of a middling table, so a subquery hides their
- * number. It is VALUES, because a slice with the word SELECT is not asked again in a purge with
- * children. */
+/* Whether a subquery hides the number of keys. For thousands, PostgreSQL would read all of a
+ * middling table. */
 static bool is_hidden(const struct selection_slice *s)
 {
     return s->lookup == SELECTION_PROBES && s->parts == 1;
@@ -68,11 +68,16 @@ static void close_array(struct selection_slice *s)
     s->is_array = false;
 }
 
-/* Whether the keys are also written as rows of VALUES. */
+/* Whether the keys are also written as rows of VALUES. Those need a cast, and a cast to a domain
+ * would cut or round a listed value until it names another row. */
 static bool has_rows(const struct selection_slice *s)
 {
-    return s->parts > 1 ? s->lookup != SELECTION_LISTS
-                        : is_hidden(s) && s->column[0]->logical == DR_LOGICAL_TEXT;
+    bool is_plain = s->parts > 1 ? s->lookup != SELECTION_LISTS
+                                 : is_hidden(s) && s->column[0]->logical == DR_LOGICAL_TEXT;
+    for (uint32_t k = 0; is_plain && k < s->parts; k++) {
+        is_plain = !s->column[k]->is_domain && s->column[k]->logical != DR_LOGICAL_OTHER;
+    }
+    return is_plain;
 }
 
 /* The first row gives the types. A listed number keeps its own, since it may not fit. */
