@@ -16,7 +16,7 @@ from harness import ALL, BLOCKED, INNODB, INPUT, IS_LONG, KILLED, REFUSED, SERVE
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
 DENIED = 5
 SELECTIVE = (FILTER, PLAIN, FAMILY)
-UNBOUNDED_COUNT = rb"SELECT \(?(SELECT )?count\(\*\)(?!.*LIMIT).*big"
+UNBOUNDED_COUNT = rb"(SELECT \(?(SELECT )?count\(\*\)(?!.*LIMIT)|drover_first\), count\(\*\)).*big"
 PROBE = rb"SELECT 1 FROM \S*big\S* WHERE (CASE WHEN |NOT )?\(TRUE"
 LINKED = (FAMILY, TENANT)  # these must read and write the children
 

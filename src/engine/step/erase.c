@@ -165,7 +165,8 @@ static enum dr_code secure_taken(void *arg, struct dr_err *err)
     return secure_batch(arg, err);
 }
 
-/* Reads and erases in one transaction, where the store can. */
+/* Reads and erases in one transaction, where the store can. It is asked even if nothing fits,
+ * because MongoDB checks the health of the shards then. */
 static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *budget,
                                struct dr_step_report *report, bool *is_taken_out,
                                struct dr_err *err)
@@ -175,10 +176,6 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
     if (budget->with_values) { /* a take cannot stop at bytes_max; it could only give up */
         const uint64_t fit = run->item_bytes == 0 ? 0 : budget->bytes_max / run->item_bytes / 4 * 3;
         own.items_max = fit < own.items_max ? fit : own.items_max;
-    }
-    if (own.items_max == 0) {
-        dr_relay_end(run);
-        return DR_OK;
     }
     struct dr_take take = {.budget = &own,
                            .from = &run->cursor,
