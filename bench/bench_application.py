@@ -17,7 +17,7 @@ from bench_shapes import KINDS, run, settle
 from bench_sql import OPTIONS
 from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
 
-CLIENTS, WARM_UP_S, IDLE_S = 4, 1, 8
+CLIENTS, WARM_UP_S, IDLE_S = 4, 1, 30
 # Both read one of the newer rows and change another.
 PGBENCH = """\\set a random({first}, {last})
 \\set b random({first}, {last})

@@ -145,8 +145,8 @@ static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **
     assert_in_range(dr_pace_items(&p, &t), 1, 500);
     assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
     assert_in_range(settle(&p, &t, 1, 0.01), 200, 300);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 15, 17);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 15, 17); /* it waited for a bucket */
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 27, 29);
+    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 27, 29); /* it waited for a bucket */
     assert_int_equal(dr_pace_rest_ms(&p, &t, 0.2, 0.2), 0);
     t.sleep_ratio = 10;
     assert_int_equal(dr_pace_rest_ms(&p, &t, 4, 4), 40);

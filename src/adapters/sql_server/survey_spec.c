@@ -495,15 +495,17 @@ static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *
     return DR_OK;
 }
 
-static void warn_of_brake(const struct sql_store *s, const struct sql_store_vitals *vitals,
-                          struct dr_str *warning)
+static enum dr_code warn_of_brake(struct sql_store *s, struct dr_str *warning, struct dr_err *err)
 {
+    struct sql_store_vitals vitals;
     struct dr_health health;
-    sql_store_judge(vitals, s, &health);
+    DR_TRY(recall_vitals(s, &vitals, err));
+    sql_store_judge(&vitals, s, &health);
     if (!health.is_ok) {
         sql_store_warn(warning, "it will have to wait: ");
         dr_str_add(warning, health.reason);
     }
+    return DR_OK;
 }
 
 static enum dr_code gather(struct sql_store *s, const char *text, struct facts *f,
@@ -511,7 +513,6 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
 {
     struct dr_arena *a = survey->arena;
     struct dr_purge_spec spec;
-    struct sql_store_vitals vitals;
     struct dr_range r = {.node = "main", .access = DR_BY_SCAN, .spec = text};
     struct dr_collection *c = dr_arena_alloc(a, sizeof *c);
     DR_TRY(dr_purge_spec_parse(text, s->info->schema, s->info->dialect, a, &spec, err));
@@ -524,7 +525,6 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     survey->collection_count = 1;
     sql_store_table_forget(s, r.collection);
     DR_TRY(sql_store_walk_plan(s, &r, a, &f->walk, err));
-    DR_TRY(recall_vitals(s, &vitals, err));
     DR_TRY(sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err));
     survey->database = dr_arena_strdup(a, f->walk.table->schema);
     const enum dr_code rc = survey_walk(s, f, a, c, err);
@@ -538,7 +538,9 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
                                            err));
         DR_TRY(f->walk.is_tree && has_where ? survey_tree(s, &f->walk, survey, err) : DR_OK);
     }
-    warn_of_brake(s, &vitals, &f->warning);
+    if (c->rows_matched > 0 || !c->chunk[0].is_rows_known || !has_where || spec.drops_partitions) {
+        DR_TRY(warn_of_brake(s, &f->warning, err));
+    }
     if (f->walk.spec.drops_partitions && has_where) {
         DR_TRY(sql_store_survey_partitions(s, &f->walk, a, &survey->sql->partitions, err));
     } else if (f->walk.table->is_partitioned && !f->walk.spec.is_slice) {
