@@ -109,7 +109,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("drover")
     parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
-    parser.add_argument("--rows", type=int, default=2000000)
+    parser.add_argument("--rows", type=int, default=1000000)
     parser.add_argument("--rate", type=int, default=500, help="transactions a second")
     parser.add_argument("--kind", action="append", choices=KINDS)
     args = parser.parse_args()

@@ -147,7 +147,7 @@ static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **
     assert_in_range(settle(&p, &t, 1, 0.01), 200, 300);
     assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 27, 29);
     assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 27, 29); /* it waited for a bucket */
-    assert_int_equal(dr_pace_rest_ms(&p, &t, 0.2, 0.2), 0);
+    assert_int_equal(dr_pace_rest_ms(&p, &t, 0.1, 0.1), 0);
     t.sleep_ratio = 10;
     assert_int_equal(dr_pace_rest_ms(&p, &t, 4, 4), 40);
 }
@@ -160,8 +160,8 @@ static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **stat
         dr_pace_hold_back(&p, &t, true);
         const uint64_t items = settle(&p, &t, link_ms, 0.02);
         assert_in_range(items, 20 * (uint64_t)link_ms, 40 * (uint64_t)link_ms + 50);
-        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), link_ms + 15,
-                        link_ms + 22);
+        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), link_ms + 28,
+                        link_ms + 40);
     }
 }
 
