@@ -42,6 +42,6 @@ def problems(page, commands):
     yield from unknown_words(page, commands)
     for line in re.findall(r"\n\n(?: {4}|\t).*|\n *(?:```|~~~).*", page.prose):
         yield f"a code block needs a fence at the start of its line: {line.strip()}"
-    is_listed = page.path == PATHS["index"] or f"({page.path.name})" in Page(PATHS["index"]).text
-    if page.path.parent == ROOT / "docs" and not is_listed:
-        yield "docs/README.md does not link to this page"
+    if page.path.is_relative_to(ROOT / "docs") and page.path != PATHS["index"]:
+        if f"({page.path.relative_to(ROOT / 'docs')})" not in Page(PATHS["index"]).text:
+            yield "docs/README.md does not link to this page"
