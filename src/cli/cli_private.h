@@ -116,7 +116,7 @@ void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
 struct dr_cli_reason {
     char text[DR_ERR_BYTES];
 };
-/* --reason. Status, reports and notifications show it, so a URL in it loses its password. */
+/* --note. Status, reports and notifications show it, so a URL in it loses its password. */
 struct dr_cli_reason dr_cli_reason(const struct dr_cli *c);
 
 /* --- catalog.c -------------------------------------------------------------------------------- */

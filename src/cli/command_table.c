@@ -2,12 +2,11 @@
 /* Keeps the registered commands, and finds the one that a command line names. Knows no action.
  * Filled by the main thread, and then read by any. */
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "cli/cli_private.h"
 
-enum { WORDS_SHOWN_BYTES = 256, COMMANDS_MAX = 160 };
+enum { COMMANDS_MAX = 160 };
 
 static const struct dr_option global_options[] = {
     {"data", "DIR", "data folder (default $DROVER_DATA, ./drover-data or the state folder)",
@@ -38,13 +37,14 @@ static const struct dr_option global_options[] = {
 
 static struct dr_command commands[COMMANDS_MAX];
 static uint32_t command_count;
+static uint32_t listed_count; /* the hidden commands come last */
 
 /* Keeps commands with the same first word together, as help and completion expect. */
 void dr_command_add(struct dr_command command)
 {
-    uint32_t at = command_count;
+    uint32_t at = listed_count;
     assert(command_count < COMMANDS_MAX);
-    for (uint32_t i = 0; i < command_count; i++) {
+    for (uint32_t i = 0; !command.is_hidden && i < listed_count; i++) {
         if (strncmp(commands[i].name, command.name, strcspn(command.name, " ") + 1) == 0) {
             at = i + 1;
         }
@@ -52,6 +52,7 @@ void dr_command_add(struct dr_command command)
     memmove(&commands[at + 1], &commands[at], (command_count - at) * sizeof command);
     commands[at] = command;
     command_count++;
+    listed_count += !command.is_hidden;
 }
 
 bool dr_command_is(const struct dr_command *command, const char *name)
@@ -61,7 +62,7 @@ bool dr_command_is(const struct dr_command *command, const char *name)
 
 const struct dr_command *dr_command_table(uint32_t *count_out)
 {
-    *count_out = command_count;
+    *count_out = listed_count;
     return commands;
 }
 
@@ -108,51 +109,6 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
     return NULL;
 }
 
-/* Lists the subcommands of a group such as "archive". */
-static bool list_second_words(const char *first, char *buf, size_t buf_bytes)
-{
-    size_t used = 0;
-    size_t length = strlen(first);
-    buf[0] = '\0';
-    for (uint32_t i = 0; i < command_count && used < buf_bytes; i++) {
-        const char *name = commands[i].name;
-        if (strncmp(name, first, length) == 0 && name[length] == ' ') {
-            int wrote = snprintf(buf + used, buf_bytes - used, "%s%s", used == 0 ? "" : ", ",
-                                 name + length + 1);
-            used += wrote > 0 ? (size_t)wrote : 0;
-        }
-    }
-    return used > 0;
-}
-
-enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err)
-{
-    char seconds[WORDS_SHOWN_BYTES];
-    if (word_count == 0) {
-        return dr_fail(err, DR_USAGE, "no command given; drover help lists them");
-    }
-    if (list_second_words(word[0], seconds, sizeof seconds)) {
-        return dr_fail(err, DR_USAGE, "drover %s needs one of: %s", word[0], seconds);
-    }
-    const char *nearest = NULL;
-    unsigned best = UINT32_MAX;
-    for (uint32_t i = 0; i < command_count; i++) {
-        char first[WORDS_SHOWN_BYTES];
-        (void)snprintf(first, sizeof first, "%.*s", (int)strcspn(commands[i].name, " "),
-                       commands[i].name);
-        unsigned score = dr_suggest_score(word[0], first);
-        if (score < best) {
-            best = score;
-            nearest = commands[i].name;
-        }
-    }
-    if (nearest != NULL) {
-        return dr_fail(err, DR_USAGE, "unknown command \"%.60s\" (did you mean \"%s\"?)", word[0],
-                       nearest);
-    }
-    return dr_fail(err, DR_USAGE, "unknown command \"%.60s\"; drover help all lists them", word[0]);
-}
-
 static const struct dr_option *options_of_words(void *arg, const char *const *word,
                                                 uint32_t word_count)
 {
@@ -195,6 +151,9 @@ enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *
                                  const struct dr_option *global, struct dr_args *args,
                                  struct dr_err *err)
 {
-    DR_TRY(dr_args_parse(argc, argv, global, options_of_words, NULL, args, err));
-    return choose_command(c, err);
+    const enum dr_code rc = dr_args_parse(argc, argv, global, options_of_words, NULL, args, err);
+    if (args->unknown != NULL) {
+        return dr_option_unknown(args, global, err);
+    }
+    return rc == DR_OK ? choose_command(c, err) : rc;
 }

@@ -23,8 +23,8 @@ enum { FORM_WORDS_MAX = 32 };
     {"throttled", NULL, "keep the operation's rate, sleep ratio and quiet hours while rolling back", \
      DR_OPT_FLAG, .key = "tuning.throttle_rollback"}
 #define OPT_REASON \
-    {"reason", "TEXT", "the reason, for status, explain and the audit log", \
-     .type = DR_OPT_TEXT}
+    {"reason", "TEXT", "why, for status, explain and the audit log", \
+     .type = DR_OPT_TEXT, .shown_as = "note"}
 #define OPT_ROLLBACK \
     {"dry-run", NULL, "show what would come back and what would not; write nothing", \
      .type = DR_OPT_FLAG}, \
@@ -40,7 +40,8 @@ enum { FORM_WORDS_MAX = 32 };
     {"keep-dest", NULL, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
     {"undo-later", NULL, "also put back what later operations have deleted or masked", \
      .type = DR_OPT_FLAG}, \
-    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64}, \
+    {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64, \
+     .shown_as = "to-step"}, \
     OPT_UNDO_SPEED, \
     OPT_REASON
 #define OPT_REMOTE \
@@ -113,8 +114,8 @@ static const struct dr_option serve_options[] = {
      "with --bootstrap: begin a cluster only if these peers answer and have none",
      .type = DR_OPT_TEXT},
     {"join", "URL", "join the cluster of the peer at this URL", .type = DR_OPT_TEXT},
-    {"api-uri", "URI", "how other peers reach this API (default http:// and --listen)",
-     .type = DR_OPT_TEXT},
+    {"api-uri", "URL", "how other peers reach this API (default http:// and --listen)",
+     .type = DR_OPT_TEXT, .shown_as = "api-url"},
     {"peer-token-file", "FILE", "read the token for requests between peers from this file",
      .type = DR_OPT_TEXT},
     {"points-store", "URL",
@@ -134,9 +135,11 @@ static const struct dr_option serve_options[] = {
 
 static const struct dr_option remote_options[] = {OPT_REMOTE, {0}};
 static const struct dr_option collection_create_options[] = {
-    {"shard-number", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64},
+    {"shard-number", "N", "number of shards; with custom sharding, per key", .type = DR_OPT_U64,
+     .shown_as = "shards"},
     {"sharding-method", "auto|custom", "default auto", .type = DR_OPT_TEXT},
-    {"replication-factor", "N", "replicas of a shard (default 1)", .type = DR_OPT_U64},
+    {"replication-factor", "N", "replicas of a shard (default 1)", .type = DR_OPT_U64,
+     .shown_as = "rf"},
     {"write-consistency", "N", "replicas that must confirm a write (default 1)",
      .type = DR_OPT_U64},
     {"vectors", "JSON", "the vectors' settings, such as {\"size\": 4, \"distance\": \"Dot\"}",
@@ -166,7 +169,7 @@ static const struct dr_option collection_keys_options[] = {
 
 static const struct dr_option reason_options[] = {OPT_REASON, {0}};
 static const struct dr_option stop_options[] = {
-    {"now", NULL, "also roll back what was done", .type = DR_OPT_FLAG},
+    {"now", NULL, "also roll back what was done", .type = DR_OPT_FLAG, .shown_as = "rollback"},
     OPT_UNDO_SPEED,
     OPT_REASON,
     {0},
@@ -194,7 +197,8 @@ static const struct dr_option cleanup_options[] = {
      .type = DR_OPT_FLAG},
     {"groups", NULL, "the same as --failed", .type = DR_OPT_ALIAS},
     {"queue", NULL, "ended operations and their steps, older than 7d", .type = DR_OPT_FLAG},
-    {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG},
+    {"state", NULL, "audit and history of removed operations, older than 30d", .type = DR_OPT_FLAG,
+     .shown_as = "history"},
     {"archives", NULL, "expired archives", .type = DR_OPT_FLAG},
     {"all", NULL, "all five", .type = DR_OPT_FLAG},
     {"same-database", "OP", "the database at this operation's address replaces its own",
@@ -309,7 +313,7 @@ static const struct dr_command start_commands[] = {
      "ROLE:NAME:TOKEN, with the role read, operate or admin. Only a role with +rows, such as "
      "read+rows, may read archived rows. The file must be readable only by its "
      "owner. Without tokens the daemon answers only for localhost, loopback addresses, the host of "
-     "--api-uri and the names of --allow-host. The daemon also keeps the catalog of collections "
+     "--api-url and the names of --allow-host. The daemon also keeps the catalog of collections "
      "(docs/catalog.md), alone or, with "
      "--raft-listen, in a cluster.",
      serve_options, .action = dr_cli_serve, .reach.why_local = "it starts a daemon"},
@@ -373,9 +377,9 @@ static const struct dr_command other_commands[] = {
      "The process that owns the data folder continues the work. If there is none, use drover run "
      "OP.",
      reason_options, .action = dr_cli_resume, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
-    {"stop", "OP", 1, 1, "stop an operation; with --now, also roll it back",
+    {"stop", "OP", 1, 1, "stop an operation; with --rollback, also roll it back",
      "Finishes the current batch and cancels the remaining steps. What was deleted stays deleted, "
-     "and drover run OP can still continue. --now restores everything, like rollback.",
+     "and drover run OP can still continue. --rollback restores everything, like rollback.",
      stop_options, .action = dr_cli_stop_op, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollback", "OP", 1, 1, "put everything back",
      "Stops the operation, restores every item from the archive and reads it back. An item whose "
@@ -383,7 +387,7 @@ static const struct dr_command other_commands[] = {
      "unchanged (misfits) and damaged items are listed, and the exit code is 9. Run it again at "
      "any time to put back what is missing then. A COLUMN may be written as TABLE.COLUMN. If "
      "another process owns the data folder, it does the work and this command follows it. After a "
-     "partial rollback with --to, drover run OP continues from that step.",
+     "partial rollback with --to-step, drover run OP continues from that step.",
      rollback_options, .action = dr_cli_rollback, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"rollbacks", "[OP]", 0, 1, "list past rollbacks, newest first",
      "Shows who started each one, how much it undid, how long it took and what failed.", no_options,
@@ -494,9 +498,8 @@ static const struct dr_command other_commands[] = {
      "restore, also if the list is encrypted.",
      no_options, .action = dr_cli_archive_conflicts, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"archive restore", "OP", 1, 1, "the same as rollback, or with a selection as restore",
-     "With --table, --filter, --key or --into, see drover help restore. Otherwise see drover help "
-     "rollback.",
-     archive_restore_options, .action = dr_cli_archive_restore, .reach.way = DR_WAY_ROUTE},
+     "See drover help rollback and drover help restore.", archive_restore_options,
+     .is_hidden = true, .action = dr_cli_archive_restore, .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",
      "Copies the archives at PATH into the data folder, so that their operations can be rolled "
      "back. "

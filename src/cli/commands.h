@@ -40,6 +40,7 @@ struct dr_command {
     const struct dr_kind *kind; /* of a short form; else NULL */
     struct dr_reach reach;
     bool logs_warnings; /* programs read its standard error, so it puts warnings in its log */
+    bool is_hidden;     /* still works, but no list shows it */
     bool owns_briefly;  /* other commands wait for it to give up the data folder */
 };
 
@@ -49,11 +50,15 @@ extern const struct dr_command dr_cli_tokenserver_command;
 void dr_commands_register(void);
 void dr_command_add(struct dr_command command);
 bool dr_command_is(const struct dr_command *command, const char *name);
+/* Without the hidden commands. */
 const struct dr_command *dr_command_table(uint32_t *count_out);
 const struct dr_option *dr_global_options(void);
 /* The command that these words begin with; *used_out says how many words its name took. NULL when
  * they name none. */
 const struct dr_command *dr_command_find(const char *const *word, uint32_t word_count,
                                          uint32_t *used_out);
-/* Reports an unknown command, with the nearest name or the group's subcommands. Always DR_USAGE. */
+
+/* advice.c: these say what the user may have meant. Always DR_USAGE. */
+enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *global,
+                               struct dr_err *err);
 enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err);

@@ -65,7 +65,8 @@ enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         return dr_cli_stop_now(c, exit_out, err);
     }
     if (dr_args_has(c->args, "rate") || dr_args_has(c->args, "throttled")) {
-        return dr_fail(err, DR_USAGE, "--rate and --throttled are for the rollback of stop --now");
+        return dr_fail(err, DR_USAGE,
+                       "--rate and --throttled are for the rollback of stop --rollback");
     }
     return wish_and_show(c, DR_WISH_STOP, "it stops after the current batch and keeps what is done",
                          err);

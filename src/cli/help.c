@@ -13,12 +13,9 @@ enum { EXAMPLES_SHOWN = 2, FEW_OPTIONS = 8 };
 static void add_option(const struct dr_option *o, struct dr_str *out)
 {
     char left[64];
-    (void)snprintf(left, sizeof left, "--%s%s%s", o->name, o->value != NULL ? " " : "",
+    (void)snprintf(left, sizeof left, "--%s%s%s", dr_option_shown(o), o->value != NULL ? " " : "",
                    o->value != NULL ? o->value : "");
     dr_str_addf(out, "  %-27s %s\n", left, o->help);
-    if (strcmp(o->name, "url") == 0) {
-        dr_str_addf(out, "  %-28s(also called --store and --uri)\n", "");
-    }
 }
 
 /* A short list stays in one piece. */
@@ -34,7 +31,8 @@ static void add_options(const struct dr_option *options, struct dr_str *out)
     for (unsigned rank = 0; rank < DR_OPTION_RANKS; rank++) {
         const size_t before = shown;
         for (const struct dr_option *o = options; o->name != NULL; o++) {
-            if ((count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o)) != rank) {
+            if (!dr_option_is_listed(o) ||
+                (count <= FEW_OPTIONS ? DR_OPTION_COMMON : dr_option_rank_of(o)) != rank) {
                 continue;
             }
             if (shown++ == before) {
@@ -114,7 +112,8 @@ void dr_help_all(struct dr_str *out)
     for (const struct dr_option *o = dr_global_options(); o->name != NULL; o++) {
         add_option(o, out);
     }
-    dr_str_add(out, "\nFor details, run drover help COMMAND or drover manual | man -l -\n");
+    dr_str_add(out, "\n" DR_HELP_SHORTCUTS
+                    "\nFor details, run drover help COMMAND or drover manual | man -l -\n");
 }
 
 static void add_examples(const struct dr_command *command, struct dr_str *out)
@@ -149,4 +148,5 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
     add_filled(command->help, out);
     add_options(command->options, out);
     add_global_names(out);
+    add_filled(DR_HELP_SHORTCUTS, out);
 }

@@ -8,6 +8,8 @@
 #include "base/str.h"
 #include "cli/commands.h"
 
+#define DR_HELP_SHORTCUTS "Short forms: -y is --yes, and -n is --dry-run."
+
 /* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);
 void dr_help_all(struct dr_str *out);

@@ -13,7 +13,7 @@ const struct dr_option dr_cli_legal_add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
     {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
-     .is_required = true},
+     .is_required = true, .shown_as = "note"},
     {"database", "NAME", "the database or schema; without a table, all of it is held", DR_OPT_TEXT,
      .key = "database"},
     {"table", "NAME", "the table or collection; without a condition, all of it is held",
@@ -38,7 +38,8 @@ const struct dr_option dr_cli_legal_list_options[] = {
     {0},
 };
 const struct dr_option dr_cli_legal_release_options[] = {
-    {"reason", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT},
+    {"reason", "TEXT", "why the hold ends, for the record", .type = DR_OPT_TEXT,
+     .shown_as = "note"},
     {0},
 };
 

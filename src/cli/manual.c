@@ -98,8 +98,10 @@ static void add_roff_options(const struct dr_option *options, struct dr_str *out
 {
     for (const struct dr_option *o = options; o->name != NULL; o++) {
         char name[64];
-        (void)snprintf(name, sizeof name, "--%s", o->name);
-        add_roff_item(name, o->value, o->help, out);
+        (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
+        if (dr_option_is_listed(o)) {
+            add_roff_item(name, o->value, o->help, out);
+        }
     }
 }
 
@@ -184,6 +186,7 @@ void dr_help_manual(struct dr_str *out)
              out);
     (void)add_roff_commands(NULL, out);
     dr_str_add(out, ".SH OPTIONS OF ALL COMMANDS\n");
+    add_roff(DR_HELP_SHORTCUTS "\n", out);
     add_roff_options(dr_global_options(), out);
     dr_str_add(out, ".SH EXIT STATUS\n");
     for (size_t i = 0; i < sizeof exit_codes / sizeof exit_codes[0]; i++) {

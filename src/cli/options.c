@@ -12,7 +12,7 @@
 #include "base/words.h"
 #include "engine/draft.h"
 
-enum { SUGGEST_BYTES_MAX = 64, SHOWN_BYTES_MAX = 80 };
+enum { SUGGEST_BYTES_MAX = 64 };
 
 static unsigned least(unsigned a, unsigned b)
 {
@@ -53,25 +53,32 @@ unsigned dr_suggest_score(const char *word, const char *candidate)
     if (length >= 3 && strncmp(word, candidate, length) == 0) {
         return 1; /* a prefix, such as "quar" for "quarantine" */
     }
-    /* Allow fewer typos in a short word, or it would match everything. */
-    unsigned allowed = length <= 3 ? 1 : length <= 6 ? 2 : DR_SUGGEST_DISTANCE_MAX;
+    /* With more typos than these, it is another word: "show" is not "stop". */
+    unsigned allowed = length <= 2 ? 0 : length <= 6 ? 1 : DR_SUGGEST_DISTANCE_MAX;
     return distance <= allowed ? distance : UINT32_MAX;
+}
+
+static bool is_named(const char *whole, const char *name, size_t length)
+{
+    return strlen(whole) == length && strncmp(whole, name, length) == 0;
 }
 
 static const struct dr_option *find_in(const struct dr_option *table, const char *name,
                                        size_t length)
 {
+    const struct dr_option *shown = NULL;
     for (const struct dr_option *o = table; o != NULL && o->name != NULL; o++) {
-        if (strlen(o->name) == length && strncmp(o->name, name, length) == 0) {
+        if (is_named(o->name, name, length)) {
             return o->type == DR_OPT_ALIAS ? o - 1 : o;
         }
+        shown = is_named(dr_option_shown(o), name, length) ? o : shown;
     }
     for (const char *const *other = dr_option_url_names; *other != NULL; other++) {
-        if (strlen(*other) == length && strncmp(*other, name, length) == 0) {
+        if (is_named(*other, name, length)) {
             return find_in(table, "url", strlen("url"));
         }
     }
-    return NULL;
+    return shown;
 }
 
 const struct dr_option *dr_option_find(const struct dr_option *table, const char *name)
@@ -79,38 +86,9 @@ const struct dr_option *dr_option_find(const struct dr_option *table, const char
     return find_in(table, name, strlen(name));
 }
 
-static void find_nearest(const struct dr_option *table, const char *name, unsigned *best,
-                         const char **nearest)
-{
-    for (const struct dr_option *o = table; o != NULL && o->name != NULL; o++) {
-        unsigned score = dr_suggest_score(name, o->name);
-        if (score < *best) {
-            *best = score;
-            *nearest = o->name;
-        }
-    }
-}
-
-static enum dr_code fail_unknown(const struct dr_option *global, const struct dr_option *own,
-                                 const char *name, size_t length, struct dr_err *err)
-{
-    char shown[SHOWN_BYTES_MAX];
-    (void)snprintf(shown, sizeof shown, "%.*s", (int)least((unsigned)length, sizeof shown - 1),
-                   name);
-    unsigned best = UINT32_MAX;
-    const char *nearest = NULL;
-    find_nearest(own, shown, &best, &nearest);
-    find_nearest(global, shown, &best, &nearest);
-    if (nearest != NULL) {
-        return dr_fail(err, DR_USAGE, "unknown option --%s (did you mean --%s?)", shown, nearest);
-    }
-    return dr_fail(err, DR_USAGE, "unknown option --%s; see drover help", shown);
-}
-
 /* Finds the script's option that begins with `name`. --help counts as one, as it does in Python. */
-static enum dr_code find_abbreviated(const struct dr_option *global, const struct dr_option *own,
-                                     const char *name, size_t length, const struct dr_option **out,
-                                     struct dr_err *err)
+static enum dr_code find_abbreviated(const struct dr_option *own, const char *name, size_t length,
+                                     const struct dr_option **out, struct dr_err *err)
 {
     *out = NULL;
     for (const struct dr_option *o = own; length > 0 && o != NULL && o->name != NULL; o++) {
@@ -123,15 +101,26 @@ static enum dr_code find_abbreviated(const struct dr_option *global, const struc
         }
         *out = o;
     }
-    return *out != NULL ? DR_OK : fail_unknown(global, own, name, length, err);
+    return DR_OK;
 }
 
-/* -h, -v, -vv and so on. NULL for anything else. */
+static enum dr_code fail_unknown(const char *text, struct dr_args *a, struct dr_err *err)
+{
+    a->unknown = text;
+    return dr_fail(err, DR_USAGE, "unknown option");
+}
+
+static const char *const letters[][2] = {{"-h", "help"}, {"-y", "yes"}, {"-n", "dry-run"}};
+
+/* One of those letters, or -v, -vv and so on. NULL for anything else. */
 static const struct dr_option *find_letter(const struct dr_option *global,
                                            const struct dr_option *own, const char *text)
 {
-    if (strcmp(text, "-h") == 0) {
-        return dr_option_find(global, "help");
+    for (size_t i = 0; i < sizeof letters / sizeof letters[0]; i++) {
+        if (strcmp(text, letters[i][0]) == 0) {
+            const struct dr_option *o = dr_option_find(own, letters[i][1]);
+            return o != NULL ? o : dr_option_find(global, letters[i][1]);
+        }
     }
     return text[1 + strspn(text + 1, "v")] == '\0' ? dr_option_find(own, "verbose") : NULL;
 }
@@ -198,7 +187,8 @@ static enum dr_code check_value(const struct dr_option *o, const char *text, str
 {
     const char *wanted = wanted_instead(o, text);
     if (wanted != NULL) {
-        return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", o->name, wanted, text);
+        return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", dr_option_shown(o), wanted,
+                       text);
     }
     return DR_OK;
 }
@@ -224,7 +214,7 @@ static enum dr_code keep_option(struct dr_args *a, const struct dr_option *o, co
         forget_option(a, o);
     }
     if (o->type != DR_OPT_FLAG && !o->is_many && dr_args_given(a, o) != NULL) {
-        return dr_fail(err, DR_USAGE, "--%s is given twice", o->name);
+        return dr_fail(err, DR_USAGE, "--%s is given twice", dr_option_shown(o));
     }
     if (a->given_count == DR_ARGS_OPTIONS_MAX) {
         return dr_fail(err, DR_USAGE,
@@ -268,12 +258,15 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
         (general != NULL && o->type == DR_OPT_FLAG && general->type != DR_OPT_FLAG && has_url)) {
         o = general;
     }
-    if (o == NULL && (find_abbreviated(global, own, name, length, &o, err) != DR_OK || o == NULL)) {
-        return DR_USAGE;
+    if (o == NULL) {
+        DR_TRY(find_abbreviated(own, name, length, &o, err));
+    }
+    if (o == NULL) {
+        return fail_unknown(argv[*at], a, err);
     }
     if (o->type == DR_OPT_FLAG) {
         if (equals != NULL) {
-            return dr_fail(err, DR_USAGE, "--%s takes no value", o->name);
+            return dr_fail(err, DR_USAGE, "--%s takes no value", dr_option_shown(o));
         }
         return keep_option(a, o, NULL, err);
     }
@@ -283,7 +276,8 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
      * space after the dashes it is a comment of SQL. */
     if (*at + 1 >= argc || (dr_starts_with(argv[*at + 1], "--") && argv[*at + 1][2] != ' ')) {
-        return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", o->name, o->name, o->value);
+        return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", dr_option_shown(o),
+                       dr_option_shown(o), o->value);
     }
     *at += 1;
     if (o->type == DR_OPT_NAME && note_dash(a, argv[*at], err) != DR_OK) {
@@ -321,9 +315,7 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
         if (letter != NULL) {
             DR_TRY(keep_option(out, letter, NULL, err));
         } else if (text[1] != '-') {
-            return dr_fail(err, DR_USAGE,
-                           "unknown option %.40s; options are written --name (see drover help)",
-                           text);
+            return fail_unknown(text, out, err);
         } else {
             DR_TRY(take_option(argc, argv, &i, global, own, out, err));
         }

@@ -2,7 +2,8 @@
 /* The command line as words and options. Pure: no file, no environment, no allocation; everything
  * handed out borrows argv and the tables. Options may appear anywhere, before and after the
  * command: `--name VALUE`, `--name=VALUE`, flags without a value; `--` ends them, `-` alone is a
- * word (standard input), `-h` is --help, `-v` and `-vv` are --verbose where a command has that. */
+ * word (standard input), `-h`, `-y` and `-n` are --help, --yes and --dry-run, `-v` and `-vv` are
+ * --verbose where a command has that. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,7 +12,7 @@
 #include "base/err.h"
 #include "engine/option.h"
 
-enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 3 };
+enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 2 };
 
 struct dr_given {
     const struct dr_option *option;
@@ -26,13 +27,14 @@ struct dr_args {
     /* The word or value "-" that stands for standard input, or NULL. Compare by address: after
      * `--`, and in `--name=-`, a dash is a name like any other. */
     const char *stdin_dash;
+    const char *unknown; /* the argument that ended the parsing as an unknown option, or NULL */
 };
 
 /* Options of the command that the words so far name, or NULL when they name none (yet). */
 typedef const struct dr_option *(*dr_options_of)(void *arg, const char *const *word,
                                                  uint32_t word_count);
 
-/* Parses argv[1..]. DR_USAGE names the mistake and, for an unknown option, the nearest one. Values
+/* Parses argv[1..]. DR_USAGE names the mistake; for an unknown option, see advice.c. Values
  * are checked against their type. */
 DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
                                    const struct dr_option *global, dr_options_of options_of,

@@ -50,7 +50,7 @@ static enum dr_code check_options(struct dr_cli *c, struct dr_args *args, struct
         char what[WHAT_BYTES];
         struct dr_access_mark mark;
         const struct dr_given given = args->given[i];
-        (void)snprintf(what, sizeof what, "--%s", given.option->name);
+        (void)snprintf(what, sizeof what, "--%s", dr_option_shown(given.option));
         if (find_mark(c, &given, &mark)) {
             args->given[kept++] = given;
             DR_TRY(dr_access_check_text(c->served->call, &mark, what, given.text, err));

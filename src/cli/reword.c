@@ -23,7 +23,8 @@ static const struct dr_option *option_of(const struct dr_command *command, const
     (void)snprintf(key, sizeof key, "%.*s", (int)length, at);
     for (const struct dr_option *o = command->options; o->name != NULL; o++) {
         const bool is_tuning = o->key != NULL && dr_starts_with(o->key, tuning);
-        if (o->key != NULL && strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
+        if (o->key != NULL && !o->is_hidden &&
+            strcmp(o->key + (is_tuning ? strlen(tuning) : 0), key) == 0) {
             setter = o;
         }
     }
@@ -62,7 +63,7 @@ static const char *reword_place(const struct dr_command *command, const char *te
     if (o == NULL) {
         return text;
     }
-    dr_str_addf(out, "--%s", o->name);
+    dr_str_addf(out, "--%s", dr_option_shown(o));
     return at + length;
 }
 
@@ -112,7 +113,7 @@ static const char *reword_key(const struct dr_command *command, const char *text
         !follows_advice(text, quote)) {
         return NULL;
     }
-    dr_str_addf(out, "--%s", o->name);
+    dr_str_addf(out, "--%s", dr_option_shown(o));
     return has_value ? reword_value(at + 2, out) : at;
 }
 

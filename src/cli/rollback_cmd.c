@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands rollback and stop --now. If the data folder has no owner, the rollback runs in this
- * process. Main thread. */
+/* The commands rollback and stop --rollback. If the data folder has no owner, the rollback runs in
+ * this process. Main thread. */
 #include <stdio.h>
 #include <string.h>
 
@@ -39,7 +39,7 @@ static enum dr_code read_request(const struct dr_args *a, json_t *given,
                                         .to_step = (int64_t)to};
     if (dr_args_has(a, "to") && (to == 0 || to >= INT64_MAX)) {
         return dr_fail(err, DR_USAGE,
-                       "--to: expected the number of a step; drover steps OP lists them");
+                       "--to-step: expected the number of a step; drover steps OP lists them");
     }
     if (out->is_same_database && url == NULL) {
         return dr_fail(err, DR_USAGE, "--same-database needs --url");
@@ -283,8 +283,8 @@ enum dr_code dr_cli_archive_restore(struct dr_cli *c, int *exit_out, struct dr_e
         return dr_cli_forward(c, NULL, exit_out, err);
     }
     if (has_any(c->args, of_rollback, &other)) {
-        return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s", other,
-                       chosen);
+        return dr_fail(err, DR_USAGE, "--%s is for a rollback, and cannot be used with --%s",
+                       dr_option_shown(dr_option_find(c->command->options, other)), chosen);
     }
     c->command = dr_command_find((const char *[]){"restore"}, 1, &used);
     return c->command->action(c, exit_out, err);

@@ -86,7 +86,7 @@ static enum dr_code check_peer_options(const struct dr_args *a, struct dr_err *e
     if (raft != NULL && !dr_args_has(a, "api-uri") &&
         (ends_with_port_0(listen) || is_any_address(listen))) {
         return dr_fail(err, DR_USAGE,
-                       "--listen %s does not say how other peers reach this API: give --api-uri "
+                       "--listen %s does not say how other peers reach this API: give --api-url "
                        "http://HOST:PORT",
                        listen);
     }

@@ -84,7 +84,7 @@ static enum dr_code take_database(const struct dr_cli *c, struct given *g, struc
     const char *text = option != NULL ? option : getenv("SYNC_TOKENSERVER__DATABASE_URL");
     if (text == NULL || text[0] == '\0') {
         return dr_fail(err, DR_USAGE,
-                       "no database: give --database URL or set $SYNC_TOKENSERVER__DATABASE_URL, "
+                       "no database: give --url or set $SYNC_TOKENSERVER__DATABASE_URL, "
                        "such as mysql://user:password@host/tokenserver");
     }
     g->database_url = dr_strdup(text);
@@ -364,8 +364,7 @@ static enum dr_code purge_records(struct dr_cli *c, int *exit_out, struct dr_err
 
 static const struct dr_option purge_options[] = {
     {"database", "URL", "mysql:// or postgres:// (default $SYNC_TOKENSERVER__DATABASE_URL)",
-     DR_OPT_TEXT, .is_url = true},
-    {"url", "URL", "the same as --database", .type = DR_OPT_ALIAS, .is_url = true},
+     DR_OPT_TEXT, .is_url = true, .shown_as = "url"},
     {"secret-file", "FILE", "read the master secret from the first line of this file",
      .type = DR_OPT_TEXT},
     {"ca-file", "FILE", "authorities of the nodes' certificates (default $REQUESTS_CA_BUNDLE)",
@@ -384,7 +383,8 @@ static const struct dr_option purge_options[] = {
     {"request-timeout", "DURATION", "time limit for one request to a node (default 60s)",
      .type = DR_OPT_DURATION, .is_optparse = true},
     {"oneshot", NULL, "exit after one run", .type = DR_OPT_FLAG, .is_optparse = true},
-    {"dryrun", NULL, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true},
+    {"dryrun", NULL, "only log what would be done", .type = DR_OPT_FLAG, .is_optparse = true,
+     .shown_as = "dry-run"},
     {"force", NULL, "also purge records whose node is down", .type = DR_OPT_FLAG,
      .is_optparse = true},
     {"override_node", "URL", "with --force: the node that has the copied data", .type = DR_OPT_TEXT,

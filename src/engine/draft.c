@@ -108,7 +108,7 @@ enum dr_code dr_draft_give(json_t *given, const struct dr_option *o, const char 
     char name[NAME_BYTES];
     json_t *value = NULL;
     json_t *list = o->is_many ? dr_draft_list(given, o) : NULL;
-    (void)snprintf(name, sizeof name, "--%s", o->name);
+    (void)snprintf(name, sizeof name, "--%s", dr_option_shown(o));
     if (list != NULL && o->skips_empty && text[0] == '\0') {
         return DR_OK;
     }

@@ -62,11 +62,13 @@ enum dr_edit {
 
 /* A table of options ends with a zeroed entry. */
 struct dr_option {
-    const char *name;  /* without dashes */
+    const char *name;  /* without dashes; code and the HTTP API know the option by it */
     const char *value; /* placeholder in the help; NULL for a flag */
     const char *help;
     enum dr_option_type type;
-    bool is_many; /* may be repeated; its values become a list */
+    const char *shown_as; /* the name for people, if that is another; both are accepted */
+    bool is_hidden;       /* another option of the command does the same */
+    bool is_many;         /* may be repeated; its values become a list */
     bool is_required;
     bool is_url; /* hidden from the process list when it holds a password */
     /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
@@ -85,6 +87,17 @@ struct dr_option {
     size_t at;         /* with DR_KEY_READ: the offset of its field in r->details */
     uint64_t min, max; /* with DR_KEY_READ: the bounds of a number */
 };
+
+/* The name in help, completion and messages. */
+static inline const char *dr_option_shown(const struct dr_option *o)
+{
+    return o->shown_as != NULL ? o->shown_as : o->name;
+}
+
+static inline bool dr_option_is_listed(const struct dr_option *o)
+{
+    return !o->is_hidden && o->type != DR_OPT_ALIAS;
+}
 
 /* Help and the web page show the common options first. */
 enum dr_option_rank { DR_OPTION_COMMON, DR_OPTION_RARE, DR_OPTION_TUNING, DR_OPTION_RANKS };

@@ -90,8 +90,8 @@ static void dash_h_is_help_and_other_short_ones_are_refused(void **state)
     (void)state;
     assert_int_equal(PARSE(&a, &err, "tune", "-h"), DR_OK);
     assert_true(dr_args_has(&a, "help"));
-    assert_int_equal(PARSE(&a, &err, "tune", "-y"), DR_USAGE);
-    assert_has(err.msg, "-y");
+    assert_int_equal(PARSE(&a, &err, "tune", "-x"), DR_USAGE);
+    assert_string_equal(a.unknown, "-x");
 }
 
 static void repeated_values_are_kept_in_order_only_where_allowed(void **state)
@@ -109,17 +109,25 @@ static void repeated_values_are_kept_in_order_only_where_allowed(void **state)
     assert_int_equal(PARSE(&a, &err, "tune", "--json", "--json"), DR_OK);
 }
 
+static enum dr_code advise(const char *command, const char *option, struct dr_err *err)
+{
+    static struct dr_args a;
+    assert_int_equal(PARSE(&a, err, command, option), DR_USAGE);
+    assert_ptr_equal(a.unknown, option);
+    return dr_option_unknown(&a, dr_global_options(), err);
+}
+
 static void unknown_options_name_the_nearest_known_one(void **state)
 {
     struct dr_args a;
     struct dr_err err = {0};
     (void)state;
-    assert_int_equal(PARSE(&a, &err, "status", "--jsno"), DR_USAGE);
+    assert_int_equal(advise("status", "--jsno", &err), DR_USAGE);
     assert_has(err.msg, "--jsno");
     assert_has(err.msg, "--json");
-    assert_int_equal(PARSE(&a, &err, "tune", "--ratee=4"), DR_USAGE);
+    assert_int_equal(advise("tune", "--ratee=4", &err), DR_USAGE);
     assert_names(err.msg, "--ratee*--rate");
-    assert_int_equal(PARSE(&a, &err, "tune", "--zzzzzzzz"), DR_USAGE);
+    assert_int_equal(advise("tune", "--zzzzzzzz", &err), DR_USAGE);
     assert_has(err.msg, "--zzzzzzzz");
     assert_false(text_names(err.msg, "--*--")); /* no second option is suggested */
     /* An option of one command is unknown to another. */
@@ -218,6 +226,9 @@ static void assert_options_are_sane(const struct dr_option *options, const char 
         }
         for (const struct dr_option *other = o + 1; other->name != NULL; other++) {
             assert_string_not_equal(o->name, other->name);
+            if (dr_option_is_listed(o) && dr_option_is_listed(other)) {
+                assert_string_not_equal(dr_option_shown(o), dr_option_shown(other));
+            }
         }
         for (const struct dr_option *g = dr_global_options(); g->name != NULL; g++) {
             /* The flag of cleanup is older than the global --state, which takes a URL. */
@@ -283,6 +294,9 @@ static void unknown_commands_name_the_nearest_or_the_second_words(void **state)
     assert_has(err.msg, "tenant drop");
     assert_int_equal(dr_command_unknown((const char *const[]){"archive", "lst"}, 2, &err),
                      DR_USAGE);
+    assert_has(err.msg, "archive list");
+    assert_int_equal(dr_command_unknown((const char *const[]){"archive", "zzz"}, 2, &err),
+                     DR_USAGE);
     assert_has(err.msg, "verify");
     assert_has(err.msg, "expire");
     assert_int_equal(dr_command_unknown((const char *const[]){"zzzzzzzz"}, 1, &err), DR_USAGE);
@@ -319,8 +333,11 @@ static void the_manual_has_every_command_option_and_exit_code(void **state)
         (void)snprintf(heading, sizeof heading, ".SS \"%s", in_roff(c[i].name));
         assert_has(dr_str_text(&out), heading);
         for (const struct dr_option *o = c[i].options; o->name != NULL; o++) {
-            (void)snprintf(heading, sizeof heading, "\\fB\\-\\-%s\\fR", in_roff(o->name));
-            assert_has(dr_str_text(&out), heading);
+            (void)snprintf(heading, sizeof heading, "\\fB\\-\\-%s\\fR",
+                           in_roff(dr_option_shown(o)));
+            if (dr_option_is_listed(o)) {
+                assert_has(dr_str_text(&out), heading);
+            }
         }
     }
 #define X(name, number, text) assert_has(dr_str_text(&out), ".TP\n\\fB" #number "\\fR\n" text "\n");
@@ -371,8 +388,10 @@ static void completions_have_every_command_and_option(void **state)
             const char *second = strchr(c[i].name, ' ');
             assert_has(dr_str_text(&out), second != NULL ? second + 1 : word);
             for (const struct dr_option *o = c[i].options; o->name != NULL; o++) {
-                (void)snprintf(word, sizeof word, s == 2 ? " -l %s " : " --%s", o->name);
-                assert_has(dr_str_text(&out), word);
+                (void)snprintf(word, sizeof word, s == 2 ? " -l %s " : " --%s", dr_option_shown(o));
+                if (dr_option_is_listed(o)) {
+                    assert_has(dr_str_text(&out), word);
+                }
             }
         }
         dr_str_fini(&out);

@@ -209,7 +209,7 @@ static void an_empty_collection_name_never_means_all_of_them(void **state)
     assert_int_equal(DRIVE("tenant", "drop", "--store", "memory:none", "--database", "acme",
                            "--collection", "", "--dry-run"),
                      4);
-    assert_has(said, "collection");
+    assert_has(said, "--table");
 }
 
 static void a_protected_name_is_refused_before_the_store_is_asked(void **state)

@@ -157,10 +157,11 @@ static void saved_text_reads_like_clean_text(void **state)
 static void messages_name_what_the_user_typed(void **state)
 {
     static const char *const rows[][2] = {
-        {"t: set \"whole_collection\": true", "t: set --whole-table"},
+        {"t: set \"whole_collection\": true", "t: set --allow-all"},
         {"job: tuning.batch_items_max: no", "--batch-max: no"},
         {"raise \"max_items\"", "raise --max-items"},
-        {"use \"mode\": \"drop\" or \"key\": [\"a\", \"b\"].", "use --mode drop or --key a,b."},
+        {"use \"mode\": \"drop\" or \"key\": [\"a\", \"b\"].",
+         "use --mode drop or --order-by a,b."},
         {"column \"key\" is missing \"", "column \"key\" is missing \""},
         {"set \"temp_index\": true", "set \"temp_index\": true"},
     };

@@ -21,7 +21,7 @@ COMMON = "options of all commands:"  # wording: a heading of the help
 ENDLESS = ("serve", "work", "watch", "tokenserver purge")
 PATHS = ("--data", "--report", "--output", "--idempotency-key")  # these must go on taking any bytes
 CLOSED = f"http://127.0.0.1:{reserve_port()}"
-SAMPLES = {"--url": "sqlite:app.db", "--table": "t", "--where": "id < 5", "--mask": "v=null", "--reason": "r",
+SAMPLES = {"--url": "sqlite:app.db", "--table": "t", "--where": "id < 5", "--mask": "v=null", "--note": "r",
            "--database": "main", "--for": "1h", "--shards": "2", "--node": "sqlite:node.db"}
 WORDS = {"OP": "2", "JOB": "job.json", "JOB|OP": "job.json", "OP|PATH": "1"}
 
@@ -73,7 +73,7 @@ def list_trials():
             yield place, [*command.split(), *words[:i], BAD, *words[i + 1:]], base
         for line in re.findall(r"(?m)^  --[\w-]+ (?:[A-Z[]|\w+\|).*", text + common * (command == "sql purge")):
             name = line.split()[0]
-            if line not in seen or name == "--reason":
+            if line not in seen or name == "--note":
                 value = ("sqlite:" if name == "--url" else "") + BAD
                 yield name, [*command.split(), *words], {**base, name: value}
             seen.add(line)
@@ -84,7 +84,7 @@ def main():
     for name, words, options in list_trials():
         code, said = attempt(words, options)
         is_good = code > INTERNAL or code == 0
-        if name in ("--relation", "--tenant-column", "--tenant-field", "--mask", "--age-for", "--fill-column"):
+        if name in ("--relation", "--tenant", "--mask", "--age-for", "--fill-column"):
             is_good = code == INPUT and name in said
         elif name in PATHS:
             is_good = is_good and "UTF-8" not in said

@@ -306,7 +306,7 @@ def a_period_key_refers_to_the_rows_that_it_overlaps(db):
 def a_count_that_times_out_lets_only_a_part_of_the_table_go(db):
     db.fill("big", "id int PRIMARY KEY", "n", 30)
     with db.losing(rb"SELECT \(SELECT count", how="hang") as url:
-        assert "--whole-table" in db.purge("big", "id > 0", url=url + "&read_timeout=3", code=REFUSED)
+        assert "--allow-all" in db.purge("big", "id > 0", url=url + "&read_timeout=3", code=REFUSED)
         db.purge("big", "id < 30", url=url + "&read_timeout=3")
     assert db.rows("big") == ["30"]
 
@@ -492,7 +492,7 @@ def a_login_that_loses_sight_of_planned_rows_is_blocked(db):
 def truncate_is_not_advised_under_row_security_and_refused_to_a_blind_login(db):
     url = tenants(db, "whole", "USING (owner = current_user)")
     said = db.purge("doc", "id > 0", url=url, code=REFUSED)
-    assert "--whole-table" in said and "truncate" not in said.lower(), said
+    assert "--allow-all" in said and "truncate" not in said.lower(), said
     whole = "sql", "purge", "--url", url, "--table", "doc", "--irreversible", "--yes", "--mode"
     db.drover(*whole, "truncate", "--dry-run")
     db.sql("ALTER POLICY p0 ON doc USING (false);")

@@ -146,7 +146,7 @@ def the_guard_refuses_all_rows_and_passes_all_but_one(db):
     for is_analyzed in (False, True) if IS_LONG else [db.kind == "postgres"]:
         create(db, "guarded", "id int PRIMARY KEY, at int", "n, 5001 - n", 5000, "at", is_analyzed)
         for selection in ("--where", "at > 0"), ("--where", "id > 0"), ("--keys-from", keys):
-            must("--whole-table" in purge(db, "guarded", *selection, code=REFUSED), selection)
+            must("--allow-all" in purge(db, "guarded", *selection, code=REFUSED), selection)
         for row, at in (1, "0"), (2500, "NULL"), (5000, "0"):
             db.sql(f"UPDATE guarded SET at = CASE WHEN id = {row} THEN {at} ELSE 5001 - id END;")
             plan = json.JSONDecoder().raw_decode(purge(db, "guarded", "--where", "at > 0", "--dry-run", "--json"))[0]

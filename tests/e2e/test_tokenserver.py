@@ -41,6 +41,7 @@ def hidden(process, *words):
 def case_manual_has_every_option_of_the_table():
     text = run_command([DROVER, "help", "tokenserver", "purge"]).stdout
     for name, default in TABLE.items():
+        name = name.replace("dryrun", "dry-run")
         found = re.search(rf"^ +--{name}\b.*(?:\n {{12,}}\S.*)*", text, re.M)
         truth(f"--{name} is in the help", found)
         if found and default not in (None, "0"):

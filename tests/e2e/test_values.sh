@@ -37,7 +37,7 @@ truth "are routed like words" cmp -s "$out" "$top/routes"
 expect_error 4 "no ids" INPUT -- "$drover" table route logs -
 expect 0 "a dash as an id" '^-: shard' -- "$drover" table route logs -- -
 printf ' \r\n\n' >"$top/blank"
-expect_error 4 "no names are not all names" INPUT '^drover: --collection: ' -- from blank drop --collection - --yes
+expect_error 4 "no names are not all names" INPUT '^drover: --table: ' -- from blank drop --collection - --yes
 echo orders | windows >"$top/names"
 expect 0 "names from standard input" 'orders' -- from names drop --collection - --dry-run
 

@@ -474,7 +474,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
         return examine_collection(s, selection, out, err);
     }
     if (json_object_get(selection, "filter") != NULL) {
-        return dr_fail(err, DR_INPUT, "name the collection with --collection");
+        return dr_fail(err, DR_INPUT, "name the collection with --table");
     }
     const enum dr_code rc = count_hold(s, selection, out, err);
     return rc == DR_NOT_FOUND ? dr_fail(err, rc, "mongodb: there is no database %s",

@@ -107,7 +107,7 @@ static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count
     const char *name = dr_json_get_text(selection, "table");
     DR_AUTO(free) char *resolved = NULL;
     if (name == NULL) {
-        return dr_fail(err, DR_INPUT, "name the collection with --collection");
+        return dr_fail(err, DR_INPUT, "name the collection with --table");
     }
     DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));

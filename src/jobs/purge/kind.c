@@ -20,7 +20,7 @@ static const struct dr_option options[] = {
     {"temp-index", NULL, "create a temporary index for this run", DR_OPT_FLAG, .key = "temp_index",
      .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY},
     {"whole-collection", NULL, "allow a filter that matches every row", DR_OPT_FLAG,
-     .key = "whole_collection"},
+     .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTIONS_ERASE,
     {0},

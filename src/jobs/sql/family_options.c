@@ -39,8 +39,7 @@ static enum dr_code add_tenant(struct dr_draft *d, const char *text, struct dr_e
 {
     const char *sign = strchr(text, '=');
     if (sign == NULL) {
-        return dr_fail(err, DR_USAGE,
-                       "--tenant-column: expected COLUMN=VALUE, such as account_id=42");
+        return dr_fail(err, DR_USAGE, "--tenant: expected COLUMN=VALUE, such as account_id=42");
     }
     json_t *tenant =
         json_pack("{s:s#, s:s}", "column", text, (int)(sign - text), "value", sign + 1);

@@ -9,17 +9,17 @@
 #include "jobs/sql/family_options.h"
 
 static const struct dr_option options[] = {
-    {"collection", "NAME", "only this collection; repeat it, or - for standard input", DR_OPT_NAME,
-     .key = "collections", .is_many = true, .shown = 2, .traits = DR_KEY_PLAIN | DR_KEY_NAMES,
-     .safe_edit = DR_EDIT_FEWER_ITEMS},
+    {"collection", "NAME", "only this table or collection; repeat it, or - for standard input",
+     DR_OPT_NAME, .key = "collections", .is_many = true, .shown = 2,
+     .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_FEWER_ITEMS, .shown_as = "table"},
     {"drop-when-empty", NULL, "remove the empty collections as well", DR_OPT_FLAG,
      .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
-     .type = DR_OPT_TEXT},
+     .type = DR_OPT_TEXT, .shown_as = "tenant"},
     DR_OPTIONS_FAMILY,
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTION_STORE,
-    {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant-column",
+    {"database", "NAME", "the database (PostgreSQL: the schema); optional with --tenant",
      DR_OPT_TEXT, .key = "database", .shown = 1, .traits = DR_KEY_TARGET},
     DR_OPTIONS_ERASE,
     {0},
@@ -30,7 +30,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     if (json_object_get(d->given, "database") == NULL &&
         json_object_get(d->given, "tenant-column") == NULL) {
         return dr_fail(err, DR_USAGE,
-                       "drover tenant drop needs --database or --tenant-column; see drover help "
+                       "drover tenant drop needs --database or --tenant; see drover help "
                        "tenant drop");
     }
     return dr_sql_family_adopt(d, "tenant-column", err);
@@ -41,7 +41,7 @@ static const struct dr_form form = {
     .summary = "erase all of one database",
     .help =
         "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
-        "--tenant-column the tenant is a set of rows instead (docs/purge-with-children.md).",
+        "--tenant the tenant is a set of rows instead (docs/purge-with-children.md).",
     .options = options,
     .finish = finish,
 };

@@ -218,7 +218,7 @@ static enum dr_code check_apart(struct survey *x, struct dr_err *err)
     if (is_itself) {
         return dr_fail(err, DR_REFUSED,
                        "it is the purged table itself, or its parent or partition; name another "
-                       "with --dest-table");
+                       "with --into");
     }
     for (uint32_t i = 0; i < x->table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *k = &x->table->foreign_key[i];
@@ -467,7 +467,7 @@ static enum dr_code check_name_free(const struct survey *x, struct dr_err *err)
                   dr_sql_table_name(&sql, x->s->dest.schema, x->s->dest.table));
     return dr_sql_ok(&sql)
                ? dr_fail(err, DR_REFUSED,
-                         "it is a view or a foreign table; name a plain table with --dest-table")
+                         "it is a view or a foreign table; name a plain table with --into")
                : DR_OK;
 }
 
@@ -477,7 +477,7 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
     DR_TRY(open_destination(x, err));
     if (strncasecmp(to->table, "drover_", 7) == 0 || strncasecmp(to->table, "sqlite_", 7) == 0) {
         return dr_fail(err, DR_REFUSED,
-                       "names that begin with %.7s are reserved; choose another with --dest-table",
+                       "names that begin with %.7s are reserved; choose another with --into",
                        to->table);
     }
     if (x->db == NULL) {

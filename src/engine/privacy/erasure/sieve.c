@@ -432,7 +432,7 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
     DR_TRY(report(env, op_id, &s->shared,
                   "items that stay in the archive, because they belong to both an "
                   "erased person and somebody else",
-                  "Copy them with drover archive restore --into", err));
+                  "Copy them with drover restore --into", err));
     return report(env, op_id, &s->mentioning,
                   "archived items that can only come back without their reference to an "
                   "erased person",

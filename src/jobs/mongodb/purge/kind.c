@@ -31,7 +31,7 @@ static enum dr_code split_tenant(struct dr_draft *d, const char *text, struct dr
 {
     size_t bytes = strcspn(text, "=");
     if (bytes == 0 || text[bytes] == '\0' || text[bytes + 1] == '\0') {
-        return dr_fail(err, DR_USAGE, "--tenant-field: write FIELD=VALUE, such as accountId=42");
+        return dr_fail(err, DR_USAGE, "--tenant: write FIELD=VALUE, such as accountId=42");
     }
     DR_TRY(dr_json_set(d->job, "tenant_field", json_stringn(text, bytes), err));
     return dr_json_set(d->job, "tenant", json_string(text + bytes + 1), err);
@@ -68,7 +68,7 @@ const struct dr_form dr_mongodb_purge_form = {
     .summary = "erase old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
-        "--field and --collection, or --keep-newest (docs/ages.md), or --tenant-field, or "
+        "--field and --collection, or --keep-newest (docs/ages.md), or --tenant, or "
         "--filter. Conditions add up. "
         "Documents without the field stay. GridFS files go with their chunks "
         "(docs/mongodb-purge.md).",

@@ -16,7 +16,7 @@ static const struct dr_option options[] = {
      .shown = 2, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"whole-collection", NULL, "allow a filter that matches every point", DR_OPT_FLAG,
-     .key = "whole_collection"},
+     .key = "whole_collection", .shown_as = "allow-all"},
     DR_OPTIONS_ERASE,
     {0},
 };

@@ -25,7 +25,7 @@ static const struct dr_option options[] = {
      DR_OPT_NAME, .key = "dedicated", .is_many = true, .shown = 2,
      .traits = DR_KEY_PLAIN | DR_KEY_NAMES},
     {"shard-number", "N", "shards for each key; given alone, it keeps the sharding method",
-     DR_OPT_U64, .key = "shard_number", .shown = 2, .traits = DR_KEY_PLAIN},
+     DR_OPT_U64, .key = "shard_number", .shown = 2, .traits = DR_KEY_PLAIN, .shown_as = "shards"},
     {"into", "NAME", "the new collection (default: the name with _2)", DR_OPT_TEXT, .key = "into",
      .shown = 1, .traits = DR_KEY_PLAIN | DR_KEY_NAMES | DR_KEY_READ,
      .at = offsetof(struct reshard_job, into)},

@@ -105,12 +105,11 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
              has_row(db, l->child,
                      dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", l->from.text, l->to.text,
                                    t->quoted)))) {
-            dr_sql_fail(
-                &db->x, DR_REFUSED,
-                "%s refers to %s but is not part of this job; name it with --collection, or "
-                "remove its %s first",
-                l->child->shown, t->shown,
-                dr_json_get_flag(job, "drop_when_empty") ? "foreign key" : "references");
+            dr_sql_fail(&db->x, DR_REFUSED,
+                        "%s refers to %s but is not part of this job; name it with --table, or "
+                        "remove its %s first",
+                        l->child->shown, t->shown,
+                        dr_json_get_flag(job, "drop_when_empty") ? "foreign key" : "references");
         }
     }
 }

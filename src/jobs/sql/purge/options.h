@@ -28,7 +28,7 @@
 #define DR_OPTION_SQL_KEY \
     {"key", "COL", "walk by this column (default: the best index); may be repeated", \
      DR_OPT_TEXT, .key = "key", .is_many = true, .shown = 2, \
-     .traits = DR_KEY_TARGET | DR_KEY_HASHED}
+     .traits = DR_KEY_TARGET | DR_KEY_HASHED, .shown_as = "order-by"}
 
 #define DR_OPTION_SQL_REPLICA \
     {"replica", "URL", "wait while this replica lags; may be repeated", DR_OPT_TEXT, \
@@ -39,7 +39,7 @@
     {"allow-no-key", NULL, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG, \
      .key = "allow_no_key", .traits = DR_KEY_SELECTS}, \
     {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG, \
-     .key = "whole_collection"}
+     .key = "whole_collection", .shown_as = "allow-all"}
 
 /* What --keys-from becomes, in a new job and in a stored one. */
 #define DR_KEYS_SQL_LIST \
