@@ -2,13 +2,16 @@
 /* Sums an operation's steps by collection and node, and formats the result. */
 #include "care/account.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/array.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "base/words.h"
 #include "engine/operation/show.h"
+#include "engine/option.h"
 #include "engine/plan/nouns.h"
 #include "engine/secrecy/secrecy.h"
 
@@ -257,8 +260,8 @@ static char *show_pair(uint64_t done, uint64_t total, char *buf, size_t buf_byte
 }
 
 struct widths {
-    int collection, node, chunks, items;
-    bool is_undo; /* the table counts what was put back */
+    int collection, node, chunks, items; /* 0: the column is left out */
+    bool is_undo;                        /* the table counts what was put back */
 };
 
 struct cells {
@@ -291,14 +294,32 @@ static void measure_row(struct widths *w, const struct dr_account_row *r)
     w->items = wider(w->items, c.items);
 }
 
+static void print_cells(const struct widths *w, const char *name, const char *node,
+                        const struct cells *c, const char *error, struct dr_str *out)
+{
+    dr_str_addf(out, "%-*s  ", w->collection, name);
+    if (w->node > 0) {
+        dr_str_addf(out, "%-*s  ", w->node, dr_or_empty(node));
+    }
+    dr_str_addf(out, "%-11s  ", c->status);
+    if (w->chunks > 0) {
+        dr_str_addf(out, "%*s  ", w->chunks, c->chunks);
+    }
+    dr_str_addf(out, "%*s%s%s\n", w->items, c->items, error != NULL ? "  " : "",
+                dr_or_empty(error));
+}
+
 static void print_row(const struct widths *w, const struct dr_account_row *r, const char *name,
                       struct dr_str *out)
 {
     const struct cells c = cells_of(r, w->is_undo);
-    bool has_error = r->error != NULL;
-    dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s%s%s\n", w->collection, name, w->node,
-                r->node == NULL ? "" : r->node, c.status, w->chunks, c.chunks, w->items, c.items,
-                has_error ? "  " : "", has_error ? r->error : "");
+    print_cells(w, name, r->node, &c, r->error, out);
+}
+
+bool dr_account_is_whole(const char *kind_name)
+{
+    const struct dr_kind *kind = dr_kinds_find(kind_name);
+    return kind != NULL && kind->form != NULL && kind->form->title != NULL;
 }
 
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
@@ -306,19 +327,28 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
 {
     const char *heading = dr_nouns_of(store_url)->heading;
     const bool is_undo = a->total.steps_undone > 0;
-    const bool is_mask = strcmp(dr_kinds_words(kind)->verb, "mask") == 0;
-    const char *items = is_undo ? "PUT BACK" : is_mask ? "MASKED" : "DELETED";
-    struct widths w = {wider(0, heading), wider(0, "NODE"), wider(0, "CHUNKS"), wider(0, items),
-                       is_undo};
+    const bool is_whole = dr_account_is_whole(kind);
+    struct cells head = {"STATUS", "CHUNKS", ""};
+    dr_copy_text(head.items, sizeof head.items, is_undo ? "put back" : dr_kinds_words(kind)->done);
+    for (char *c = head.items; *c != '\0'; c++) {
+        *c = (char)toupper((unsigned char)*c);
+    }
+    struct widths w = {wider(0, heading), wider(0, "NODE"), wider(0, "CHUNKS"),
+                       wider(0, head.items), is_undo};
+    bool has_nodes = is_whole;
+    bool has_errors = is_whole;
     uint32_t left_out = 0;
     for (uint32_t i = 0; i < a->row_count; i++) {
         w.collection = wider(w.collection, a->row[i].collection);
         w.node = wider(w.node, a->row[i].node);
         measure_row(&w, &a->row[i]);
+        has_nodes = has_nodes || strcmp(a->row[i].node, a->row[0].node) != 0;
+        has_errors = has_errors || a->row[i].error != NULL;
     }
     measure_row(&w, &a->total);
-    dr_str_addf(out, "%-*s  %-*s  %-11s  %*s  %*s  ERROR\n", w.collection, heading, w.node, "NODE",
-                "STATUS", w.chunks, "CHUNKS", w.items, items);
+    w.node = has_nodes ? w.node : 0;
+    w.chunks = is_whole ? w.chunks : 0;
+    print_cells(&w, heading, "NODE", &head, has_errors ? "ERROR" : NULL, out);
     for (uint32_t i = 0; i < a->row_count; i++) {
         const struct dr_account_row *r = &a->row[i];
         if (rows_max == 0 || i < rows_max || r->status == DR_ROW_FAILED) {
@@ -330,7 +360,9 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
     if (left_out > 0) {
         dr_str_addf(out, "... and %u more\n", left_out);
     }
-    print_row(&w, &a->total, "TOTAL", out);
+    if (is_whole || a->row_count != 1) {
+        print_row(&w, &a->total, "TOTAL", out);
+    }
 }
 
 static json_t *number_json(uint64_t n)

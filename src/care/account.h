@@ -71,6 +71,9 @@ static inline void dr_auto_account(struct dr_account **p)
 /* Prints at most `rows_max` rows (0: all), plus all quarantined rows and the totals. */
 void dr_account_print(const struct dr_account *a, const char *store_url, const char *kind,
                       uint32_t rows_max, struct dr_str *out);
+/* Whether its table has every column and a total, even where they say nothing. That is so for a
+ * command that announces its runs, whose output is read as a log. */
+bool dr_account_is_whole(const char *kind_name);
 /* {"rows": [...], "totals": {...}}; NULL if a text is not UTF-8. */
 json_t *dr_account_json(const struct dr_account *a);
 /* The text that dr_store_publish takes; dr_free it, NULL if a text is not UTF-8. */

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/mark.h"
+#include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
 #include "engine/secrecy/secrecy.h"
@@ -38,7 +39,7 @@ struct ops_look {
     struct dr_step *step; /* scratch */
     json_t *stuck, *ownerless, *failed, *rollbacks, *quarantine, *incomplete;
     uint64_t stuck_count, ownerless_count, failed_count, rollback_count, quarantine_count;
-    uint64_t incomplete_count;
+    uint64_t incomplete_count, interrupted_runs, interrupted_rollbacks;
 };
 
 /* A summary of an operation's leased and waiting steps. */
@@ -206,6 +207,9 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     case DR_O_QUEUED:
     case DR_O_RUNNING:
     case DR_O_ROLLING_BACK:
+        if (dr_show_is_interrupted(l->queue, op)) {
+            ++*(op->status == DR_O_ROLLING_BACK ? &l->interrupted_rollbacks : &l->interrupted_runs);
+        }
         return look_if_stuck(l, op, err);
     case DR_O_PLANNED:
     case DR_O_PAUSING:
@@ -277,6 +281,8 @@ static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules
                          .quarantine = json_array(),
                          .incomplete = json_array()};
     DR_TRY(dr_each_unsettled_op(q, look_at_op, &l, err));
+    r->interrupted_runs = l.interrupted_runs;
+    r->interrupted_rollbacks = l.interrupted_rollbacks;
     return tell_ops(&l, r, err);
 }
 

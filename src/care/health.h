@@ -53,6 +53,7 @@ struct dr_health_report {
     uint32_t count;
     size_t room;
     struct dr_queue_facts numbers;
+    uint64_t interrupted_runs, interrupted_rollbacks; /* among those of `numbers` */
     uint64_t orphans;
 };
 /* Fills the zeroed *out; release with dr_health_report_fini. `context` may be NULL: then tables are

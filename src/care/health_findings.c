@@ -140,7 +140,8 @@ static json_t *checks_json(const struct dr_health_report *r)
     const struct dr_queue_facts *n = &r->numbers;
     (void)json_object_set_new(
         checks, "queue",
-        json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "depth", (json_int_t)n->depth,
+        json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "depth", (json_int_t)n->depth,
+                  "interrupted", (json_int_t)(r->interrupted_runs + r->interrupted_rollbacks),
                   "running", (json_int_t)n->ops_running, "paused", (json_int_t)n->ops_paused,
                   "blocked", (json_int_t)n->ops_blocked, "rolling_back",
                   (json_int_t)n->ops_rolling_back, "failed_last_hour",
@@ -196,17 +197,36 @@ static void print_details(const struct dr_finding *f, struct dr_str *out)
     }
 }
 
+static void print_operations(const struct dr_health_report *r, struct dr_str *out)
+{
+    static const char *const names[] = {"running", "rolling back", "paused", "blocked",
+                                        "interrupted (see drover status)"};
+    const struct dr_queue_facts *n = &r->numbers;
+    const int64_t counts[] = {(int64_t)(n->ops_running - r->interrupted_runs),
+                              (int64_t)(n->ops_rolling_back - r->interrupted_rollbacks),
+                              (int64_t)n->ops_paused,
+                              (int64_t)(n->ops_blocked + n->ops_rollback_blocked),
+                              (int64_t)(r->interrupted_runs + r->interrupted_rollbacks)};
+    const size_t before = out->len;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (counts[i] > 0) {
+            dr_str_addf(out, "%s%" PRId64 " %s", out->len == before ? "operations: " : ", ",
+                        counts[i], names[i]);
+        }
+    }
+    dr_str_add(out, out->len == before ? "no operation is under way" : "");
+    if (n->depth > 0) {
+        dr_str_addf(out, "; %" PRIu64 " step%s to do", n->depth, n->depth == 1 ? "" : "s");
+    }
+    dr_str_addc(out, '\n');
+}
+
 void dr_health_print(const struct dr_health_report *r, struct dr_str *out)
 {
     char at[32];
-    const struct dr_queue_facts *n = &r->numbers;
     dr_str_addf(out, "%s at %s\n", r->is_healthy ? "healthy" : "UNHEALTHY",
                 dr_wall_text(r->at, at, sizeof at));
-    dr_str_addf(out,
-                "queue: %" PRIu64 " steps to do; operations: %" PRIu64 " running, %" PRIu64
-                " rolling back, %" PRIu64 " paused, %" PRIu64 " blocked\n",
-                n->depth, n->ops_running, n->ops_rolling_back, n->ops_paused,
-                n->ops_blocked + n->ops_rollback_blocked);
+    print_operations(r, out);
     for (uint32_t i = 0; i < r->count; i++) {
         const struct dr_finding *f = &r->finding[i];
         dr_str_addf(out, "%s %s: %" PRIu64 "\n", f->is_issue ? "ISSUE" : "warning", f->type,
@@ -214,7 +234,7 @@ void dr_health_print(const struct dr_health_report *r, struct dr_str *out)
         print_details(f, out);
         dr_str_addf(out, "  do: %s\n", f->advice);
     }
-    if (r->count == 0) {
+    if (r->count + r->interrupted_runs + r->interrupted_rollbacks == 0) {
         dr_str_add(out, "nothing to do\n");
     }
 }

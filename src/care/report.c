@@ -205,29 +205,19 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
     char url[URL_BYTES];
     char when[WHEN_BYTES];
     char took[HMS_BYTES];
-    char a[NUMBER_BYTES];
-    char b[NUMBER_BYTES];
-    char c[NUMBER_BYTES];
+    char count[NUMBER_BYTES];
+    char counts[DR_SHOW_COUNTS_BYTES];
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
                 dr_url_redact(op->store_url, url, sizeof url));
     dr_selection_print(q, op, out);
-    dr_str_addf(out, "status:    %s%s%s\n", dr_op_status_name(op->status),
+    dr_str_addf(out, "status:    %s%s%s\n", dr_show_status(q, op),
                 op->wish_reason[0] == '\0' ? "" : ": ", op->wish_reason);
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
-    dr_str_addf(out, "time:      %s\n", dr_report_hms(took_of(op), took, sizeof took));
-    dr_str_addf(out, "items:     %s %s", dr_human_count(op->items_done, a, sizeof a),
-                dr_kinds_words(op->kind)->done);
-    if (op->source_op == 0) {
-        dr_str_addf(out, ", %s put back", dr_human_count(op->items_undone, b, sizeof b));
-    }
-    dr_str_addf(out, ", %s conflicts", dr_human_count(op->items_conflict, c, sizeof c));
-    if ((op->wish == DR_WISH_ROLLBACK && !op->is_atomic) || op->source_op != 0) {
-        dr_str_addf(out, ", %s misfits, %s damaged", dr_human_count(op->items_misfit, a, sizeof a),
-                    dr_human_count(op->items_damaged, b, sizeof b));
-    }
-    dr_str_addc(out, '\n');
+    dr_str_addf(out, "time:      %s\n", dr_report_hms(dr_show_took_ms(q, op), took, sizeof took));
+    dr_str_addf(out, "items:     %s %s%s\n", dr_human_count(op->items_done, count, sizeof count),
+                dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
 }
 
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
@@ -248,7 +238,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     }
     dr_str_addc(out, '\n');
     if (s.certificate != NULL) {
-        (void)dr_certificate_print(q, op_id, out);
+        (void)dr_certificate_print(q, op_id, true, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
         dr_account_print(s.account, s.op.store_url, s.op.kind, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */

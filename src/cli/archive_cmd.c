@@ -132,7 +132,8 @@ static json_t *op_json(const struct dr_op *op, const struct segments *s)
     char when[WHEN_BYTES];
     const struct dr_archive_location place = dr_custody_place(s->c->queue, op);
     return archive_json(
-        &place, op->target, dr_op_status_name(op->status),
+        &place, op->target,
+        s->c->is_json ? dr_op_status_name(op->status) : dr_show_status(s->c->queue, op),
         op->archive_until == 0 ? NULL : dr_wall_text(op->archive_until, when, sizeof when), s);
 }
 
@@ -322,7 +323,7 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     struct dr_op op;
     struct segments s = {.c = c, .is_verify = true};
     char bytes[COUNT_BYTES];
-    char items[COUNT_BYTES];
+    char items[DR_SHOW_ITEMS_BYTES];
     DR_TRY(dr_cli_op(c, &op, err));
     if (op.is_archive_expired) {
         return dr_fail(err, DR_REFUSED, "the archive of operation %lld has expired and is removed",
@@ -346,11 +347,9 @@ enum dr_code dr_cli_archive_verify(struct dr_cli *c, int *exit_out, struct dr_er
     if (c->is_json) {
         return dr_cli_put_json(op_json(&op, &s), err);
     }
-    (void)printf(
-        "operation %lld: %llu segments, %llu frames, %s items, %s: all checksums match%s\n",
-        (long long)op.id, (unsigned long long)s.files, (unsigned long long)s.frames,
-        dr_human_count(s.items, items, sizeof items), dr_human_bytes(s.bytes, bytes, sizeof bytes),
-        dr_uid_is_encrypted(op.uid) ? ", and every frame is authentic" : "");
+    (void)printf("operation %lld: %s, %s: all checksums match%s\n", (long long)op.id,
+                 dr_show_items(&op, s.items, items), dr_human_bytes(s.bytes, bytes, sizeof bytes),
+                 dr_uid_is_encrypted(op.uid) ? ", and every frame is authentic" : "");
     return DR_OK;
 }
 
@@ -396,7 +395,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
     if (!dr_custody_has_ended(&op)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %lld is %s; its archive can be removed only after it has ended",
-                       (long long)op.id, dr_op_status_name(op.status));
+                       (long long)op.id, dr_show_status(x->c->queue, &op));
     }
     DR_TRY(dr_legal_hold_guard_archive(x->c->queue, &op, err));
     if (op.archive_until > x->now && !op.is_archive_expired) {
@@ -405,7 +404,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
                        "be rolled back.",
                        (long long)op.id, dr_show_when(op.archive_until, when, sizeof when),
                        op.target);
-        DR_TRY(dr_cli_confirm(x->c, what, op.target, err));
+        DR_TRY(dr_cli_confirm_op(x->c, NULL, what, &op, err));
     }
     uint64_t bytes = 0;
     x->c->place = DR_AT_DATA;

@@ -23,6 +23,7 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
         DR_TRY(dr_cli_init(c, err));
     }
     dr_cli_print_unit_warnings(c);
+    DR_TRY(dr_cli_find_last(c, err));
     const bool is_sent = c->server != NULL && c->command->reach.way == DR_WAY_SENT;
     return is_sent ? dr_cli_forward(c, NULL, exit_out, err) : c->command->action(c, exit_out, err);
 }
@@ -73,7 +74,8 @@ static void print_error(const struct dr_cli *c, enum dr_code code, const char *m
         message = dr_cli_reword(c->command, message, text, sizeof text);
     }
     (void)fflush(stdout);
-    (void)fprintf(stderr, "drover: %s\n", message);
+    DR_AUTO(free) char *line = dr_asprintf("drover: %s\n", message);
+    dr_cli_write(line, stderr);
     if (is_json) {
         print_error_json(code, message);
     }
@@ -88,6 +90,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     struct dr_cli c = {.args = &args, .stop = stop, .serve = serve, .log_fd = -1, .turn_fd = -1};
 
     dr_commands_register();
+    dr_cli_choose_colour(is_json_asked(argc, argv));
     if (is_version_asked(argc, argv)) {
         argv = version_argv;
     }

@@ -62,6 +62,8 @@ struct dr_cli {
     int turn_fd;           /* DIR/turn.lock while this process holds it, or -1 */
     bool is_following;     /* the owner does the work of this run */
     char who[DR_NAME_BYTES];
+    char last_text[24];       /* the number that "last" stands for; "0" until it is found */
+    char *filter_text;        /* made from COLUMN=VALUE, or NULL */
     const char *server;       /* the daemon that is to do this command, or NULL */
     bool is_server_reached;   /* so an outage is waited out */
     bool has_commands;        /* its last answer says that it has POST /commands */
@@ -72,6 +74,11 @@ struct dr_cli {
 DR_MUST enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
                                          const struct dr_option *global, struct dr_args *args,
                                          struct dr_err *err);
+
+/* --- shorthand.c --- */
+/* Rewrites *a, which is c->args. Afterwards, dr_cli_find_last asks the queue or the daemon. */
+DR_MUST enum dr_code dr_cli_read_shorthand(struct dr_cli *c, struct dr_args *a, struct dr_err *err);
+DR_MUST enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err);
 
 #define DR_CLI_SERVICE_DIR "/var/lib/drover"
 
@@ -94,6 +101,8 @@ DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_e
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
 /* Prints a message on standard error, unless --quiet is given. */
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
+/* The same with "warning: " before it, also with --quiet. */
+void dr_cli_warn(const char *fmt, ...) DR_PRINTF(1, 2);
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 void dr_cli_put_text(struct dr_str *s);
@@ -144,9 +153,15 @@ bool dr_cli_has_terminal(const struct dr_cli *c);
  * is a sentence: "This erases 400,000 items of acme." */
 DR_MUST enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
                                     struct dr_err *err);
-/* The same question below the lines of a plan's scope. Warnings show even when nothing is asked. */
-DR_MUST enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
-                                          const char *target, struct dr_err *err);
+/* The same for a question as a daemon sends it: "text", "target", and optionally "table" (a shorter
+ * answer) and "yes_no". */
+DR_MUST enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err);
+/* Prints the warnings about single tables in a plan's summary. */
+void dr_cli_warn_of_parts(const json_t *summary);
+/* The question about an operation, below the lines of its plan's scope (or NULL). Warnings show
+ * even when nothing is asked. */
+DR_MUST enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char *what,
+                                       const struct dr_op *op, struct dr_err *err);
 /* Show the plan on the terminal and have it confirmed. */
 DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
                                     struct dr_err *err);
@@ -192,7 +207,8 @@ void dr_cli_become_graceful(struct dr_cli *c);
 DR_MUST enum dr_code dr_cli_pool(struct dr_cli *c, int64_t op_id, bool is_forever,
                                  struct dr_err *err);
 /* Follows an operation that another process runs, until it ends (*ended_out) or that process exits.
- * With `waits_in_pause`, a pause by a user does not count as an end. */
+ * With `waits_in_pause`, a pause by a user does not count as an end. Without it, as for watch, this
+ * also waits while no process is at work. */
 DR_MUST enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                    bool *ended_out, struct dr_err *err);
 /* The same through the daemon's API. *op_json is the operation as last seen, or NULL. */
@@ -223,10 +239,9 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id);
 void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono_ms begin);
 
-/* Print all operations once, after the text `before`; *moving_out (may be NULL) says whether one of
- * them is active. In watch.c. */
-DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
-                                      struct dr_err *err);
+/* Print all operations once; *moving_out (may be NULL) says whether one of them is active. In
+ * watch.c. */
+DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err *err);
 
 DR_MUST enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,
                                            struct dr_err *err);

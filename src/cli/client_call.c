@@ -49,15 +49,14 @@ enum dr_code dr_cli_audit_search(struct dr_cli *c, const json_t *found, struct d
     return DR_OK;
 }
 
-enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,
-                               struct dr_err *err)
+enum dr_code dr_served_confirm(struct dr_served *s, json_t *question, struct dr_err *err)
 {
-    if (s->confirmed != NULL && strcmp(s->confirmed, target) == 0) {
+    if (s->confirmed != NULL && dr_json_has_text(question, "target", s->confirmed)) {
         (void)fflush(stderr);
         dr_str_clear(&s->messages); /* the client has shown them above the question */
         return DR_OK;
     }
-    s->question = json_pack("{s:o, s:o}", "text", dr_show_text_json(what), "target",
-                            dr_show_text_json(target));
-    return dr_fail(err, DR_REFUSED, "%s Pass --yes to confirm", what);
+    s->question = json_incref(question);
+    return dr_fail(err, DR_REFUSED, "%s Pass --yes to confirm",
+                   dr_json_get_string(question, "text"));
 }

@@ -118,10 +118,9 @@ static const struct dr_option *options_of_words(void *arg, const char *const *wo
 }
 
 /* Find the command; --help turns any of them into its own help. */
-static enum dr_code choose_command(struct dr_cli *c, struct dr_err *err)
+static enum dr_code choose_command(struct dr_cli *c, struct dr_args *a, struct dr_err *err)
 {
     uint32_t used = 0;
-    const struct dr_args *a = c->args;
     static const char *const help_word[] = {"help"};
     if (dr_args_has(a, "help")) {
         c->command = dr_command_find(help_word, 1, &used);
@@ -135,6 +134,7 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_err *err)
     }
     c->word = a->word + used;
     c->word_count = a->word_count - used;
+    DR_TRY(c->served == NULL ? dr_cli_read_shorthand(c, a, err) : DR_OK);
     if (c->word_count < c->command->words_min) {
         return dr_fail(err, DR_USAGE, "drover %s needs %s; see drover help %s", c->command->name,
                        c->command->args, c->command->name);
@@ -155,5 +155,5 @@ enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *
     if (args->unknown != NULL) {
         return dr_option_unknown(args, global, err);
     }
-    return rc == DR_OK ? choose_command(c, err) : rc;
+    return rc == DR_OK ? choose_command(c, args, err) : rc;
 }

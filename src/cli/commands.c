@@ -475,17 +475,17 @@ static const struct dr_command other_commands[] = {
     {"archive list", "[OP]", 0, 1, "list the archives",
      "Shows each archive's size, frames, items and expiry date.", no_options,
      .action = dr_cli_archive_list, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
-    {"archive show", "OP|PATH", 1, 1, "show the tables and rows of an archive",
+    {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
      "archive's folder, which needs neither a data folder nor the database (docs/archives.md).",
      show_options, .action = dr_cli_archive_show,
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
-    {"archive find", "[PATH]", 0, 1, "find the operations that deleted a row",
+    {"archive find", "[PATH] [COLUMN=VALUE...]", 0, 1, "find the operations that deleted a row",
      "Searches every archive of the data folder, or under PATH, and shows each match with its "
-     "operation and the time of its deletion, newest first.",
+     "operation and the time of its deletion, newest first. A row must match every COLUMN=VALUE.",
      find_options, .action = dr_cli_archive_find,
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
-    {"archive export", "OP|PATH", 1, 1, "export the rows of an archive",
+    {"archive export", "OP|PATH [COLUMN=VALUE...]", 1, 1, "export the rows of an archive",
      "Writes the deleted rows in a format that other programs read (docs/export.md). It never "
      "replaces a file. If the archive is damaged, it exports the rest and exits with 7.",
      export_options, .action = dr_cli_archive_export,
@@ -497,7 +497,8 @@ static const struct dr_command other_commands[] = {
      "Prints one JSON object for each conflict, misfit and damaged frame of the last rollback or "
      "restore, also if the list is encrypted.",
      no_options, .action = dr_cli_archive_conflicts, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
-    {"archive restore", "OP", 1, 1, "the same as rollback, or with a selection as restore",
+    {"archive restore", "OP [COLUMN=VALUE...]", 1, 1,
+     "the same as rollback, or with a selection as restore",
      "See drover help rollback and drover help restore.", archive_restore_options,
      .is_hidden = true, .action = dr_cli_archive_restore, .reach.way = DR_WAY_ROUTE},
     {"archive import", "[PATH]", 0, 1, "make archives known again after a lost data folder",

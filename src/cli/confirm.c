@@ -3,28 +3,37 @@
  * instead of "yes" makes the operator read it. */
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
+#include "base/json_build.h"
+#include "base/words.h"
+#include "cli/look_cmd.h"
 #include "cli/served.h"
 #include "engine/operation/stored.h"
 
-enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6 };
+enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6, FEW_ITEMS = 100 };
 
 bool dr_cli_has_terminal(const struct dr_cli *c)
 {
     return c->served != NULL ? c->served->has_terminal : isatty(STDIN_FILENO) != 0;
 }
 
-enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
-                            struct dr_err *err)
+enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
 {
     char answer[ANSWER_BYTES];
+    const char *what = dr_json_get_string(question, "text");
+    const char *target = dr_json_get_string(question, "target");
+    const char *table = dr_json_get_text(question, "table");
+    const char *typed = dr_args_text(c->args, "table", dr_args_text(c->args, "collection", ""));
+    const char *wanted = table != NULL && strcmp(typed, table) == 0 ? table : target;
+    const bool is_yes_no = dr_json_get_flag(question, "yes_no");
     if (c->is_yes) {
         return DR_OK;
     }
     if (c->served != NULL) {
         c->place = DR_AT_NOTHING;
-        return dr_served_confirm(c->served, what, target, err);
+        return dr_served_confirm(c->served, question, err);
     }
     if (!dr_cli_has_terminal(c)) {
         return dr_fail(err, DR_REFUSED, "%s There is no terminal to ask on; pass --yes to confirm",
@@ -32,17 +41,37 @@ enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *targ
     }
     (void)fflush(stdout);
     /* Prompt even with --quiet, or the command would appear to hang. */
-    (void)fprintf(stderr, "%s Type %s to go on: ", what, target);
+    if (is_yes_no) {
+        (void)fprintf(stderr, "%s Go on? [y/N]: ", what);
+    } else {
+        (void)fprintf(stderr, "%s Type %s to go on: ", what, wanted);
+    }
     if (fgets(answer, sizeof answer, stdin) == NULL) {
         (void)fputc('\n', stderr);
         return dr_fail(err, DR_REFUSED, "not confirmed; nothing was done");
     }
     answer[strcspn(answer, "\r\n")] = '\0';
-    if (strcmp(answer, target) != 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "not confirmed: that is not the name \"%s\"; nothing was done", target);
+    if (strcmp(answer, target) == 0 || (table != NULL && strcmp(answer, table) == 0) ||
+        (is_yes_no && (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0))) {
+        return DR_OK;
     }
-    return DR_OK;
+    return is_yes_no
+               ? dr_fail(err, DR_REFUSED, "not confirmed; nothing was done")
+               : dr_fail(err, DR_REFUSED,
+                         "not confirmed: that is not the name \"%s\"; nothing was done", wanted);
+}
+
+static json_t *question_of(const char *what, const char *target)
+{
+    return json_pack("{s:o, s:o}", "text", dr_show_text_json(what), "target",
+                     dr_show_text_json(target));
+}
+
+enum dr_code dr_cli_confirm(struct dr_cli *c, const char *what, const char *target,
+                            struct dr_err *err)
+{
+    DR_AUTO(json) json_t *question = question_of(what, target);
+    return dr_cli_ask(c, question, err);
 }
 
 static bool will_ask(const struct dr_cli *c)
@@ -50,13 +79,39 @@ static bool will_ask(const struct dr_cli *c)
     return !c->is_yes && dr_cli_has_terminal(c);
 }
 
-enum dr_code dr_cli_confirm_scope(struct dr_cli *c, const json_t *scope, const char *what,
-                                  const char *target, struct dr_err *err)
+enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char *what,
+                               const struct dr_op *op, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str lines = {0};
+    DR_AUTO(json) json_t *question = question_of(what, op->target);
+    const char *dot = strchr(op->target, '.');
+    /* The name of a bucket or a host has dots too. */
+    if (dot != NULL && dot[1] != '\0' && dr_is_listed(dr_show_noun(op), "rows documents")) {
+        dr_json_put(&question, "table", dr_show_text_json(dot + 1));
+    }
+    /* A restore overwrites nothing. */
+    if (op->source_op != 0 && op->items_estimated <= FEW_ITEMS) {
+        dr_json_put(&question, "yes_no", json_true());
+    }
     dr_plan_print_scope(scope, will_ask(c) ? NULL : "warning", &lines);
-    (void)fputs(dr_str_text(&lines), stderr);
-    return dr_cli_confirm(c, what, target, err);
+    dr_cli_write(dr_str_text(&lines), stderr);
+    return dr_cli_ask(c, question, err);
+}
+
+void dr_cli_warn_of_parts(const json_t *summary)
+{
+    DR_AUTO(str) struct dr_str line = {0};
+    const json_t *parts = json_object_get(summary, "parts");
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        const json_t *part = json_array_get(parts, i);
+        if (dr_json_get_text(part, "warning") != NULL) {
+            dr_str_clear(&line);
+            dr_cli_add_visible(json_object_get(part, "collection"), &line);
+            dr_str_add(&line, ": ");
+            dr_cli_add_visible(json_object_get(part, "warning"), &line);
+            dr_cli_warn("%s", dr_str_text(&line));
+        }
+    }
 }
 
 /* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
@@ -97,27 +152,28 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
     return rc;
 }
 
-static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t **out,
-                               struct dr_err *err)
+static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, bool will_run,
+                               json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
+    dr_cli_warn_of_parts(will_run ? summary : NULL);
     *out = json_incref(json_object_get(summary, "scope"));
     return *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : DR_OK;
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */
-static void describe(const struct dr_op *op, const char *target, char *buf, size_t buf_bytes)
+static void describe(const struct dr_op *op, char *buf, size_t buf_bytes)
 {
-    char count[32];
+    char count[DR_SHOW_ITEMS_BYTES];
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     const struct dr_kind_words *say = dr_kinds_words(op->kind);
     if (kind != NULL && kind->fixed_store != NULL) {
-        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, target,
+        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, op->target,
                        dr_human_count(op->steps, count, sizeof count));
     } else {
-        (void)snprintf(buf, buf_bytes, "This %s %s %s of %s%s.", say->does,
-                       dr_human_count(op->items_estimated, count, sizeof count), say->items, target,
+        (void)snprintf(buf, buf_bytes, "This %s %s of %s%s.", say->does,
+                       dr_show_items(op, op->items_estimated, count), op->target,
                        op->is_irreversible ? ", permanently and without an archive" : "");
     }
 }
@@ -137,7 +193,6 @@ enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *pl
 enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    const char *target = dr_request_target(p->request);
     c->place = DR_AT_NOTHING;
     if (check_accepted(c, dr_plan_scope(p->plan), err) != DR_OK) {
         return DR_REFUSED;
@@ -146,14 +201,22 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     if (shows_plan) {
         DR_AUTO(str) struct dr_str out = {0};
         DR_TRY(dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err));
-        (void)fprintf(stderr, "%s\n", dr_str_text(&out));
+        dr_str_addc(&out, '\n');
+        dr_cli_write(dr_str_text(&out), stderr);
+    } else {
+        DR_AUTO(json) json_t *summary = NULL;
+        DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
+        dr_cli_warn_of_parts(summary);
     }
     struct dr_op op = {.steps = dr_plan_step_count(p->plan),
+                       .source_op = p->request->source_op,
                        .items_estimated = dr_plan_estimated(p->plan),
                        .is_irreversible = dr_plan_is_irreversible(p->plan)};
     dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
-    describe(&op, target, what, sizeof what);
-    return dr_cli_confirm_scope(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, target, err);
+    dr_copy_text(op.target, sizeof op.target, dr_request_target(p->request));
+    dr_copy_text(op.store_url, sizeof op.store_url, dr_or_empty(p->request->store_url));
+    describe(&op, what, sizeof what);
+    return dr_cli_confirm_op(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, &op, err);
 }
 
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
@@ -168,17 +231,17 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
         c->place = DR_AT_NOTHING;
         return err->code;
     }
-    describe(op, op->target, what, sizeof what);
-    DR_TRY(read_scope(c, op, &scope, err));
+    describe(op, what, sizeof what);
+    DR_TRY(read_scope(c, op, true, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
-    return dr_cli_confirm_scope(c, scope, what, op->target, err);
+    return dr_cli_confirm_op(c, scope, what, op, err);
 }
 
 enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, int64_t to_step,
                                      struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    char count[32];
+    char count[DR_SHOW_ITEMS_BYTES];
     DR_AUTO(json) json_t *scope = NULL;
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
@@ -188,15 +251,14 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     } else if (op->is_atomic || (op->archive_until == 0 && !op->is_irreversible)) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
-        (void)snprintf(what, sizeof what, "This puts back %s %s of %s.",
-                       dr_human_count(op->items_done, count, sizeof count),
-                       dr_kinds_words(op->kind)->items, op->target);
+        (void)snprintf(what, sizeof what, "This puts back %s of %s.",
+                       dr_show_items(op, op->items_done, count), op->target);
     }
     if (kind != NULL && kind->rollback_warning != NULL) {
-        (void)fprintf(stderr, "warning: %s\n", kind->rollback_warning);
+        dr_cli_warn("%s", kind->rollback_warning);
     }
-    if (will_ask(c) && read_scope(c, op, &scope, &ignored) == DR_OK) {
+    if (will_ask(c) && read_scope(c, op, false, &scope, &ignored) == DR_OK) {
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
     }
-    return dr_cli_confirm_scope(c, scope, what, op->target, err);
+    return dr_cli_confirm_op(c, scope, what, op, err);
 }

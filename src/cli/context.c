@@ -73,6 +73,13 @@ enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err
     return dr_log_create(&config, &c->log, err);
 }
 
+DR_PRINTF(2, 0) static void put_message(const char *before, const char *fmt, va_list list)
+{
+    DR_AUTO(free) char *text = dr_vasprintf(fmt, list);
+    DR_AUTO(free) char *line = dr_asprintf("%s%s\n", before, text);
+    dr_cli_write(line, stderr);
+}
+
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...)
 {
     if (c->is_quiet) {
@@ -80,9 +87,16 @@ void dr_cli_say(const struct dr_cli *c, const char *fmt, ...)
     }
     va_list list;
     va_start(list, fmt);
-    (void)vfprintf(stderr, fmt, list); /* NOLINT(clang-analyzer-valist.Uninitialized): it is */
+    put_message("", fmt, list);
     va_end(list);
-    (void)fputc('\n', stderr);
+}
+
+void dr_cli_warn(const char *fmt, ...)
+{
+    va_list list;
+    va_start(list, fmt);
+    put_message("warning: ", fmt, list);
+    va_end(list);
 }
 
 void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
@@ -91,7 +105,7 @@ void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *l
     DR_AUTO(str) struct dr_str out = {0};
     dr_print_columns(columns, count, json_array_size(list), fill, list, &out);
     if (out.len > 0) {
-        (void)fputs(out.data + 1, stdout); /* without the table's empty first line */
+        dr_cli_write(out.data + 1, stdout); /* without the table's empty first line */
     }
 }
 
@@ -112,7 +126,7 @@ enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err)
 
 void dr_cli_put_text(struct dr_str *s)
 {
-    (void)fputs(dr_str_text(s), stdout);
+    dr_cli_write(dr_str_text(s), stdout);
     dr_str_fini(s);
 }
 

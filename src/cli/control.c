@@ -28,7 +28,7 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     } else {
         dr_cli_say(c,
                    "operation %lld is %s; no process is working on this %s; start: drover %s %lld",
-                   (long long)op_id, dr_op_status_name(op.status),
+                   (long long)op_id, dr_show_status(c->queue, &op),
                    dr_queue_is_shared(c->queue) ? "state" : "data folder", verb_to_do_it,
                    (long long)op_id);
     }

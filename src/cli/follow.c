@@ -37,9 +37,10 @@ struct watcher {
     int64_t op_id; /* 0: nothing to show */
     bool is_shown; /* not --quiet, and an operation to show */
     bool is_terminal;
-    bool is_line_open; /* the cursor is at the end of a progress line */
-    bool is_paused;    /* and the pause has been reported */
-    bool is_seen;      /* op has been read */
+    bool is_line_open;                    /* the cursor is at the end of a progress line */
+    bool is_paused;                       /* and the pause has been reported */
+    bool is_seen;                         /* op has been read */
+    char printed[DR_PROGRESS_LINE_BYTES]; /* what the last plain line was about */
     struct dr_progress progress;
     uint64_t version;
     dr_mono_ms looked_at, line_at;
@@ -77,7 +78,15 @@ static void show_line(struct watcher *w, dr_mono_ms now)
         (void)fprintf(stderr, "\r%s\033[K", text);
         w->is_line_open = true;
     } else if (now - w->line_at >= PLAIN_LINE_MS) {
-        (void)fprintf(stderr, "%s %s: %s\n", w->op.target, dr_op_status_name(w->op.status), text);
+        char state[sizeof w->printed];
+        const char *status = w->c->server != NULL ? dr_op_status_name(w->op.status)
+                                                  : dr_show_status(w->c->queue, &w->op);
+        (void)snprintf(state, sizeof state, "%s %llu %.3f %.200s", status,
+                       (unsigned long long)w->progress.done, w->op.scanned, w->op.waiting);
+        if (strcmp(state, w->printed) != 0) {
+            (void)fprintf(stderr, "%s %s: %s\n", w->op.target, status, text);
+        }
+        dr_copy_text(w->printed, sizeof w->printed, state);
         w->line_at = now;
     }
     (void)fflush(stderr);
@@ -337,6 +346,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
 {
     struct watcher w;
     char holder[DR_NAME_BYTES];
+    bool is_owned = true;
     start_watcher(&w, c, op_id);
     *ended_out = false;
     dr_cli_become_graceful(c);
@@ -347,9 +357,15 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
             *ended_out = true;
             break;
         }
+        const bool was_owned = is_owned;
+        is_owned = dr_queue_is_owned(c->queue, holder, sizeof holder);
+        if (was_owned && !is_owned && !waits_in_pause) {
+            close_line(&w);
+            dr_cli_say_unowned(c, w.op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op_id);
+        }
         on_tick(&w);
     } while (!dr_wait_ms(POLL_MS, is_asked, c) &&
-             dr_queue_is_owned(c->queue, holder, sizeof holder));
+             (!waits_in_pause || dr_queue_is_owned(c->queue, holder, sizeof holder)));
     close_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
         return fail_unwatched(op_id, err);
@@ -359,19 +375,19 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
 
 static void say_late(struct dr_cli *c, const struct dr_op *op)
 {
-    char count[32];
+    char count[DR_SHOW_ITEMS_BYTES];
     uint64_t late = 0;
     uint64_t held = 0;
     struct dr_err ignored = {0};
     if (dr_queue_held(c->queue, op->id, &held, &ignored) == DR_OK && held > 0) {
-        dr_cli_say(c, "%s %s stay because of legal holds; see drover legal-hold list",
-                   dr_human_count(held, count, sizeof count), dr_kinds_words(op->kind)->items);
+        dr_cli_say(c, "%s stay%s because of legal holds; see drover legal-hold list",
+                   dr_show_items(op, held, count), held == 1 ? "s" : "");
     }
     if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
         dr_cli_say(c,
-                   "%s %s still match: they were written or came to match during the run, or other "
-                   "data refers to them; the next run takes them if it can",
-                   dr_human_count(late, count, sizeof count), dr_kinds_words(op->kind)->items);
+                   "%s still match%s: written or changed during the run, or referred to by other "
+                   "data; the next run tries again",
+                   dr_show_items(op, late, count), late == 1 ? "es" : "");
     }
 }
 
@@ -383,7 +399,7 @@ static void say_losses(struct dr_cli *c, const struct dr_op *op)
     if (dr_queue_has_note(c->queue, op->id, DR_NOTE_LOSS, &has_loss, &ignored) == DR_OK &&
         has_loss && dr_queue_notes(c->queue, op->id, notes, &ignored) == DR_OK) {
         for (size_t i = 0; i < json_array_size(notes); i++) {
-            dr_cli_say(c, "%s", json_string_value(json_array_get(notes, i)));
+            dr_cli_warn("%s", json_string_value(json_array_get(notes, i)));
         }
     }
 }
@@ -398,27 +414,33 @@ static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 static void say_undo(struct dr_cli *c, const struct dr_op *op)
 {
     if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
-        dr_cli_say(c, "it can be undone: drover rollback %lld", (long long)op->id);
+        dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
     } else if (dr_show_is_undo_possible(op)) {
         char until[40];
-        dr_cli_say(c, "until %s it can be undone: drover rollback %lld",
-                   dr_show_when(op->archive_until, until, sizeof until), (long long)op->id);
+        dr_cli_say(c, "undo: drover rollback %lld (until %s)", (long long)op->id,
+                   dr_show_when(op->archive_until, until, sizeof until));
     }
 }
 
 /* One line for people: what happened, to how much, and what may come next. */
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
-    char done[32];
+    char done[DR_SHOW_ITEMS_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
     char took[32];
-    dr_wall_ms from = op->started_at != 0 ? op->started_at : op->created_at;
-    dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
-    dr_cli_say(c, "operation %lld (%s %s) is %s: %s %s %s, %s, %s", (long long)op->id, op->kind,
-               op->target, dr_op_status_name(op->status),
-               dr_human_count(op->items_done, done, sizeof done), dr_kinds_words(op->kind)->items,
-               dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts),
-               dr_human_ms(upto > from ? (uint64_t)(upto - from) : 0, took, sizeof took));
+    DR_AUTO(str) struct dr_str what = {0};
+    if (op->items_undone > 0 && op->source_op == 0) {
+        struct dr_op rest = *op;
+        rest.items_undone = 0;
+        dr_str_addf(&what, "%s put back%s, ", dr_show_items(op, op->items_undone, done),
+                    dr_show_undo_counts(&rest, counts));
+    } else if (op->items_done > 0 || !op->is_atomic) {
+        dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
+                    dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+    }
+    dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id, op->kind,
+               op->target, dr_show_status(c->queue, op), dr_str_text(&what),
+               dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
     say_losses(c, op);
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);

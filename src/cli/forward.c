@@ -97,20 +97,18 @@ enum dr_code dr_cli_call(struct dr_cli *c, const json_t *body, json_t **output_o
             "%s is not a daemon that runs commands; check the URL, or upgrade the daemon",
             c->server != NULL ? c->server : c->owner.url);
     }
-    (void)fputs(dr_json_get_string(*output_out, "stdout"), stdout);
+    dr_cli_write(dr_json_get_string(*output_out, "stdout"), stdout);
     (void)fflush(stdout);
-    (void)fputs(dr_json_get_string(*output_out, "stderr"), stderr);
+    dr_cli_write(dr_json_get_string(*output_out, "stderr"), stderr);
     *exit_out = (int)dr_json_get_count(*output_out, "exit_code");
     return write_report(c, *output_out, rc, err);
 }
 
 enum dr_code dr_cli_answer_question(struct dr_cli *c, const json_t *output, struct dr_err *err)
 {
-    const json_t *question = json_object_get(output, "question");
     dr_err_clear(err);
     c->place = DR_AT_NOTHING;
-    return dr_cli_confirm(c, dr_json_get_string(question, "text"),
-                          dr_json_get_string(question, "target"), err);
+    return dr_cli_ask(c, json_object_get(output, "question"), err);
 }
 
 enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage, int64_t op_id,

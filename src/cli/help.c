@@ -52,7 +52,9 @@ static void add_usage(const struct dr_command *c, struct dr_str *out)
 static void add_line(const struct dr_command *c, struct dr_str *out)
 {
     char left[64];
-    (void)snprintf(left, sizeof left, "%s %s", c->name, c->args);
+    const char *more = strstr(c->args, " [COLUMN"); /* too long for a list */
+    (void)snprintf(left, sizeof left, "%s %.*s", c->name,
+                   (int)(more != NULL ? more - c->args : (long)sizeof left), c->args);
     dr_str_addf(out, "  %-27s %s\n", left, c->summary);
 }
 

@@ -8,7 +8,7 @@
 #include "base/str.h"
 #include "cli/commands.h"
 
-#define DR_HELP_SHORTCUTS "Short forms: -y is --yes, and -n is --dry-run."
+#define DR_HELP_SHORTCUTS "-y is --yes, -n is --dry-run, and OP is an operation's number or last."
 
 /* One screen: the main commands, by task. */
 void dr_help_overview(struct dr_str *out);

@@ -66,7 +66,7 @@ static void print_added(struct dr_cli *c, const json_t *record)
     const json_t *warnings = json_object_get(record, "warnings");
     struct dr_str out = {0};
     for (size_t i = 0; i < json_array_size(warnings); i++) {
-        dr_cli_say(c, "warning: %s", json_string_value(json_array_get(warnings, i)));
+        dr_cli_warn("%s", json_string_value(json_array_get(warnings, i)));
     }
     dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
     dr_print_count(&out, items_of(record));

@@ -370,7 +370,7 @@ static enum dr_code find(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err 
     DR_AUTO(json) json_t *result = NULL;
     r->look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
     if (r->look.key_count == 0 && r->look.filter == NULL) {
-        return dr_fail(err, DR_USAGE, "drover archive find needs --key or --filter");
+        return dr_fail(err, DR_USAGE, "drover archive find needs COLUMN=VALUE, --key or --filter");
     }
     DR_TRY(search(c, r, &result, err));
     if (c->is_json) {

@@ -25,7 +25,7 @@ static const struct {
     {"DIR/queue.db", "SQLite database of operations, steps and the audit log"},
     {"DIR/owner.lock", "locked by the process that owns the folder, and contains its name"},
     {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
-    {"DIR/archive/op-N/", "what operation N erased, a checksummed segment per step"},
+    {"DIR/archive/op-N/", "what operation N deleted, a checksummed segment per step"},
     {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},
     {"DIR/drover.json", "configuration, unless --config names another file; or drover.yaml"},
 };
@@ -50,7 +50,7 @@ static const struct {
     const char *text;
 } config_keys[] = {
     {"archive", "a bucket for archives, as s3://BUCKET/PREFIX"},
-    {"protect", "further names that no job may erase, as patterns with * and ?"},
+    {"protect", "further names that no job may delete, as patterns with * and ?"},
     {"threads", "number of concurrent steps"},
     {"state", "the PostgreSQL database of shared state, as a URL or the name of a store"},
     {"log_level", "error, warn, info or debug"},
@@ -178,7 +178,7 @@ void dr_help_manual(struct dr_str *out)
     add_roff_examples(NULL, out);
     dr_str_add(out, ".SH DESCRIPTION\n");
     add_roff("drover plans a deletion, queues every step durably together with its undo, and works "
-             "through it in small batches. What is erased is archived first. An operation can be "
+             "through it in small batches. What is deleted is archived first. An operation can be "
              "paused, resumed, stopped, explained and rolled back at any moment, also after a "
              "crash. One process at a time owns a data folder and does the work; others can "
              "submit, watch and steer. JOB is a JSON file or - for standard input, OP the number "

@@ -15,7 +15,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     char holder[HOLDER_BYTES];
     if (c->word_count == 0) {
         DR_TRY(dr_cli_queue(c, true, err));
-        return dr_cli_print_ops(c, "", NULL, err);
+        return dr_cli_print_ops(c, NULL, err);
     }
     DR_TRY(dr_cli_op(c, &op, err));
     if (c->is_json) {
@@ -42,8 +42,9 @@ static enum dr_code parse_status(const struct dr_cli *c, enum dr_step_status *ou
         return DR_OK;
     }
     for (int s = 0; s < DR_S_COUNT; s++) {
-        const char *name = dr_step_status_name((enum dr_step_status)s);
-        if (strcmp(name, text) == 0) {
+        const char *name = dr_show_step_status((enum dr_step_status)s);
+        if (strcmp(name, text) == 0 ||
+            strcmp(dr_step_status_name((enum dr_step_status)s), text) == 0) {
             *out = (enum dr_step_status)s;
             return DR_OK;
         }
@@ -75,7 +76,7 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
         return dr_json_add(l->list, dr_show_step_json(s), err);
     }
     (void)printf("%7lld  %-11s %-8s %5u  %-18s %12llu %12llu  %s%s%s%s%s\n", (long long)s->id,
-                 dr_step_status_name(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
+                 dr_show_step_status(s->status), dr_step_kind_name(s->kind), s->stage, s->node,
                  (unsigned long long)s->estimated, (unsigned long long)s->done, s->title,
                  s->last_error[0] != '\0' ? "; " : "", s->last_error,
                  s->waits_because[0] != '\0' ? "; " : "", s->waits_because);

@@ -183,9 +183,14 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     return NULL;
 }
 
+bool dr_option_takes_last(const struct dr_option *o, const char *text)
+{
+    return text != NULL && strcmp(o->value, "OP") == 0 && strcmp(text, "last") == 0;
+}
+
 static enum dr_code check_value(const struct dr_option *o, const char *text, struct dr_err *err)
 {
-    const char *wanted = wanted_instead(o, text);
+    const char *wanted = dr_option_takes_last(o, text) ? NULL : wanted_instead(o, text);
     if (wanted != NULL) {
         return dr_fail(err, DR_USAGE, "--%s wants %s, not \"%.40s\"", dr_option_shown(o), wanted,
                        text);

@@ -43,6 +43,9 @@ DR_MUST enum dr_code dr_args_parse(int argc, const char *const *argv,
 /* NULL when `table` has no option of that name. An alias gives the option that it stands for. */
 const struct dr_option *dr_option_find(const struct dr_option *table, const char *name);
 
+/* Whether `text` is "last" in the place of an operation's number. */
+bool dr_option_takes_last(const struct dr_option *o, const char *text);
+
 /* For a name that both the command and the global options have. NULL if `o` is not given. */
 const struct dr_given *dr_args_given(const struct dr_args *a, const struct dr_option *o);
 bool dr_args_has(const struct dr_args *a, const char *name);

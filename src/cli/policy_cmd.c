@@ -204,6 +204,19 @@ static void add_remark(struct dr_str *lines, const char *label, const char *text
 }
 
 /* Takes `answer`. */
+/* A run's own status does not know that its operation was interrupted. */
+static void mark_interrupted(const struct dr_cli *c, json_t *row)
+{
+    struct dr_op op;
+    json_t *last = json_object_get(row, "last_run");
+    json_t *run = last != NULL ? last : row;
+    if (c->queue != NULL && json_is_null(json_object_get(run, "ended_at")) &&
+        dr_queue_op(c->queue, dr_json_get_integer(run, "operation"), &op, NULL) == DR_OK &&
+        dr_show_is_interrupted(c->queue, &op)) {
+        (void)json_object_set_new(run, "status", json_string(DR_SHOW_INTERRUPTED));
+    }
+}
+
 static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *key,
                                  const struct dr_column *columns, dr_print_row_fn *fill,
                                  struct dr_err *err)
@@ -215,6 +228,9 @@ static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *k
     }
     while (columns[count].head != NULL) {
         count++;
+    }
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        mark_interrupted(c, json_array_get(list, i));
     }
     if (json_array_size(list) == 0) {
         dr_cli_say(c, "there are no %s", key);

@@ -65,18 +65,21 @@ static enum dr_exit exit_of_run(const json_t *run)
 /* Cron's mail must tell what went wrong, also with --quiet. */
 static void say_run(const struct dr_cli *c, const json_t *run)
 {
-    char items[COUNT_BYTES];
-    char held[COUNT_BYTES];
+    char items[DR_SHOW_ITEMS_BYTES];
+    char held[2 * DR_SHOW_ITEMS_BYTES] = "";
     const char *name = dr_json_get_string(run, "policy");
     const char *reason = dr_json_get_string(run, "reason");
     const long long op_id = dr_json_get_integer(run, "operation");
-    (void)dr_human_count((uint64_t)dr_json_get_integer(run, "items"), items, sizeof items);
-    (void)dr_human_count((uint64_t)dr_json_get_integer(run, "held"), held, sizeof held);
+    if (dr_json_get_count(run, "held") > 0) {
+        (void)snprintf(held, sizeof held, " (%s held)",
+                       dr_human_count(dr_json_get_count(run, "held"), items, sizeof items));
+    }
+    (void)dr_show_items(&(struct dr_op){0}, dr_json_get_count(run, "items"), items);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
-        dr_cli_say(c, "policy %s: nothing is due (%s held)%s%s", name, held,
-                   reason[0] != '\0' ? "; " : "", reason);
+        dr_cli_say(c, "policy %s: nothing is due%s%s%s", name, held, reason[0] != '\0' ? "; " : "",
+                   reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
-        dr_cli_say(c, "policy %s: %s items in operation %lld (%s held)%s", name, items, op_id, held,
+        dr_cli_say(c, "policy %s: %s in operation %lld%s%s", name, items, op_id, held,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
                                               : "");
     } else if (has_status(run, "waiting")) {
@@ -84,10 +87,9 @@ static void say_run(const struct dr_cli *c, const json_t *run)
                       "drover: policy %s is waiting: %s; to go on: drover policy approve %s\n",
                       name, reason, name);
     } else if (op_id != 0) {
-        (void)fprintf(
-            stderr,
-            "drover: policy %s: operation %lld is %s after %s items; see drover explain %lld\n",
-            name, op_id, dr_json_get_string(run, "status"), items, op_id);
+        (void)fprintf(stderr,
+                      "drover: policy %s: operation %lld is %s after %s; see drover explain %lld\n",
+                      name, op_id, dr_json_get_string(run, "status"), items, op_id);
     } else {
         (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name,
                       dr_json_get_string(run, "status"), reason[0] != '\0' ? ": " : "", reason);

@@ -112,6 +112,14 @@ enum dr_code dr_cli_report(struct dr_cli *c, int *exit_out, struct dr_err *err)
     return DR_OK;
 }
 
+/* The last line has the numbers of a single table, unless the run was interrupted. */
+static bool adds_to_ending(const struct dr_account *a, const struct dr_op *op)
+{
+    return a->row_count > 1 ||
+           (a->row_count == 1 && (a->row[0].error != NULL || !dr_op_status_is_resting(op->status) ||
+                                  dr_account_is_whole(op->kind)));
+}
+
 void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
 {
     struct dr_err err = {0};
@@ -126,9 +134,10 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     DR_AUTO(json) json_t *conflicts = NULL;
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
         dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
-    } else if (!dr_certificate_print(c->queue, op_id, &out) &&
-               dr_account_make(c->queue, op_id, &a, &err) == DR_OK && a->row_count > 0) {
-        dr_account_print(a, has_op ? op.store_url : NULL, has_op ? op.kind : "", ROWS_SHOWN, &out);
+    } else if (!dr_certificate_print(c->queue, op_id, false, &out) &&
+               dr_account_make(c->queue, op_id, &a, &err) == DR_OK && has_op &&
+               adds_to_ending(a, &op)) {
+        dr_account_print(a, op.store_url, op.kind, ROWS_SHOWN, &out);
     }
     DR_AUTO(json) json_t *summary = NULL;
     if (dr_job_read_summary(c->queue, op_id, &summary, &err) == DR_OK) {
@@ -137,7 +146,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     if (has_op && op.wish != DR_WISH_ROLLBACK) {
         dr_space_print(summary, &op, "", &out);
     }
-    (void)fputs(dr_str_text(&out), stderr);
+    dr_cli_write(dr_str_text(&out), stderr);
 }
 
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id)
@@ -220,6 +229,6 @@ enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_
         dr_plan_print_nothing_due(result, &line);
         dr_str_addc(&line, '\n');
     }
-    (void)fputs(dr_str_text(&line), stderr);
+    dr_cli_write(dr_str_text(&line), stderr);
     return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
 }

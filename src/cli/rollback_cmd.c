@@ -87,7 +87,7 @@ static void show_differences(const struct dr_cli *c, const struct dr_rollback *r
     if (dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
         dr_rollback_preview(r, DR_RESTORE_COMPARE, &preview, &place, &ignored) == DR_OK) {
         dr_rollback_print_differences(preview, !c->is_quiet, &lines);
-        (void)fputs(dr_str_text(&lines), stderr);
+        dr_cli_write(dr_str_text(&lines), stderr);
     }
 }
 
@@ -96,7 +96,7 @@ static void say_later(const json_t *causes, int64_t op_id)
 {
     DR_AUTO(str) struct dr_str line = {0};
     dr_rollback_print_later(causes, op_id, &line);
-    (void)fputs(dr_str_text(&line), stderr);
+    dr_cli_write(dr_str_text(&line), stderr);
 }
 
 /* Whether a new round would change neither the store nor the result. */

@@ -69,10 +69,11 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
 {
     char what[WHAT_BYTES];
     DR_AUTO(json) json_t *scope = NULL;
-    const char *target = dr_request_target(r);
+    struct dr_op op = {0};
+    dr_copy_text(op.target, sizeof op.target, dr_request_target(r));
     DR_TRY(dr_plan_scope_of_request(r, &scope, err));
-    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", r->kind->name, target);
-    return dr_cli_confirm_scope(c, scope, what, target, err);
+    (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", r->kind->name, op.target);
+    return dr_cli_confirm_op(c, scope, what, &op, err);
 }
 
 /* For a daemon of an older version, which shows no plan: the question shows what the job says. */

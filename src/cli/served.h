@@ -29,8 +29,7 @@ DR_MUST enum dr_code dr_cli_serve_command(const struct dr_command_call *call, js
 
 /* --- client_call.c --- */
 /* dr_cli_confirm for a client. DR_REFUSED until the client has sent the target. */
-DR_MUST enum dr_code dr_served_confirm(struct dr_served *s, const char *what, const char *target,
-                                       struct dr_err *err);
+DR_MUST enum dr_code dr_served_confirm(struct dr_served *s, json_t *question, struct dr_err *err);
 /* These three pass for a local command. */
 DR_MUST enum dr_code dr_cli_need(struct dr_cli *c, enum dr_api_role role, const char *what,
                                  struct dr_err *err);

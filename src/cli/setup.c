@@ -207,6 +207,8 @@ void dr_cli_fini(struct dr_cli *c)
         (void)close(c->log_fd);
         c->log_fd = -1;
     }
+    dr_free(c->filter_text);
+    c->filter_text = NULL;
     dr_cli_keyring_fini();
     dr_yaml_destroy(c->job_file);
     c->job_file = NULL;

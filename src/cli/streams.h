@@ -4,12 +4,17 @@
  * PostgreSQL's port.h, so that no command can print into the daemon's own output by mistake. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdio.h>
 
 FILE *dr_cli_stdout(void);
 FILE *dr_cli_stderr(void);
 /* For this thread only. NULL stands for the stream of the process. */
 void dr_cli_redirect(FILE *out, FILE *messages);
+
+/* colour.c: writes lines for people, in colour if `to` is this process's terminal. */
+void dr_cli_write(const char *text, FILE *to);
+void dr_cli_choose_colour(bool is_json);
 
 #ifndef DR_CLI_OWN_STREAMS
 #undef stdout

@@ -35,7 +35,7 @@ static enum dr_code search(struct dr_cli *c, enum dr_subject_detail detail, json
     }
     struct dr_err why = {0};
     if (dr_cli_queue(c, true, &why) != DR_OK && why.code != DR_NOT_FOUND) {
-        dr_cli_say(c, "warning: earlier archives are not searched: %s", why.msg);
+        dr_cli_warn("earlier archives are not searched: %s", why.msg);
     }
     c->place = DR_AT_STORE;
     return dr_subject_service()->find(c->queue, map, *people_out, detail, out, err);
@@ -52,7 +52,7 @@ static void warn(const struct dr_cli *c, const json_t *found)
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_str_clear(&text);
         dr_print_cell(&text, json_string_value(json_array_get(warnings, i)), 0, false);
-        dr_cli_say(c, "warning: %s", dr_str_text(&text));
+        dr_cli_warn("%s", dr_str_text(&text));
     }
 }
 

@@ -81,7 +81,7 @@ void dr_cli_print_unit_warnings(const struct dr_cli *c)
     }
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
-            (void)fprintf(stderr, "warning: %s\n", text);
+            dr_cli_warn("%s", text);
         }
     }
     if (dr_command_is(c->command, "serve") || dr_command_is(c->command, "alerts check")) {

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The command watch, and the table of operations that it shares with status. */
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/backoff.h"
@@ -23,7 +25,6 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
 {
     struct dr_op op;
     bool is_ended = false;
-    bool is_told = false;
     if (c->server != NULL) {
         return dr_cli_forward(c, NULL, exit_out, err);
     }
@@ -32,13 +33,7 @@ static enum dr_code watch_one(struct dr_cli *c, int *exit_out, struct dr_err *er
         c->served->follow_id = op.id;
         return DR_OK;
     }
-    while (!is_ended) {
-        DR_TRY(dr_cli_follow(c, op.id, false, &is_ended, err));
-        if (!is_ended && !is_told) {
-            is_told = true;
-            dr_cli_say_unowned(c, "run", op.id);
-        }
-    }
+    DR_TRY(dr_cli_follow(c, op.id, false, &is_ended, err));
     return dr_cli_conclude_watch(c, op.id, exit_out, err);
 }
 
@@ -66,7 +61,7 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
     struct table *t = arg;
     t->is_moving = t->is_moving || !dr_op_status_is_resting(op->status);
     if (!t->is_json) {
-        dr_show_op_line(op, t->now, &t->text);
+        dr_show_op_line(t->queue, op, t->now, &t->text);
         return DR_OK;
     }
     DR_AUTO(json) json_t *one = dr_show_listed_op_json(t->queue, op, &t->page);
@@ -75,14 +70,13 @@ static enum dr_code add_to_table(void *arg, const struct dr_op *op, struct dr_er
     return bad != 0 ? dr_fail_text(err) : DR_OK;
 }
 
-/* Print all operations once; *moving_out (may be NULL) says whether there is more to come. */
-enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving_out,
-                              struct dr_err *err)
+enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err *err)
 {
-    struct table t = {.queue = c->queue, .is_json = c->is_json, .now = dr_wall_now()};
+    struct table t = {.queue = c->queue,
+                      .is_json = c->is_json,
+                      .now = dr_command_is(c->command, "watch") ? 0 : dr_wall_now()};
     if (!t.is_json) {
-        dr_str_add(&t.text, before);
-        dr_show_op_head(&t.text);
+        dr_show_op_head(t.now, &t.text);
     }
     enum dr_code rc = dr_each_op(c->queue, add_to_table, &t, err);
     json_decref(t.page);
@@ -100,27 +94,67 @@ enum dr_code dr_cli_print_ops(struct dr_cli *c, const char *before, bool *moving
     return DR_OK;
 }
 
+/* Takes what the command would print, here or at the daemon. */
+static enum dr_code read_table(struct dr_cli *c, struct dr_str *out, bool *is_moving_out,
+                               int *exit_out, struct dr_err *err)
+{
+    char *text = NULL;
+    size_t bytes = 0;
+    FILE *stream = open_memstream(&text, &bytes);
+    if (stream == NULL) {
+        dr_mem_exit();
+    }
+    dr_cli_redirect(stream, NULL);
+    const enum dr_code rc = c->server != NULL ? dr_cli_forward(c, is_moving_out, exit_out, err)
+                                              : dr_cli_print_ops(c, is_moving_out, err);
+    dr_cli_redirect(NULL, NULL);
+    (void)fclose(stream);
+    dr_str_addn(out, text, bytes);
+    free(text);
+    return rc;
+}
+
+/* Both tables list the operations in the same order. */
+static void put_new_lines(const char *table, const char *before)
+{
+    const char *end = before + strlen(before);
+    for (size_t bytes = 0; *table != '\0'; table += bytes) {
+        bytes = strcspn(table, "\n");
+        bytes += table[bytes] == '\n';
+        const char *same = memmem(before, (size_t)(end - before), table, bytes);
+        if (same == NULL) {
+            (void)fwrite(table, 1, bytes, stdout);
+        } else {
+            before = same + bytes;
+        }
+    }
+}
+
 static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
+    DR_AUTO(str) struct dr_str before = {0};
     bool is_moving = true;
-    bool is_terminal = isatty(STDOUT_FILENO) != 0 && !c->is_json;
-    uint64_t ms = is_terminal ? LOOK_MS : PLAIN_TABLE_MS;
-    const char *clear = is_terminal ? "\033[H\033[J" : "";
+    const bool is_terminal = isatty(STDOUT_FILENO) != 0 && !c->is_json;
     if (c->served != NULL) {
-        return dr_cli_print_ops(c, "", &c->served->is_moving, err);
+        return dr_cli_print_ops(c, &c->served->is_moving, err);
     }
     DR_TRY(c->server != NULL ? DR_OK : dr_cli_queue(c, true, err));
     for (;;) {
-        if (c->server != NULL) {
-            (void)fputs(clear, stdout); /* it stays in the buffer until the table follows */
+        DR_AUTO(str) struct dr_str table = {0};
+        DR_TRY(read_table(c, &table, &is_moving, exit_out, err));
+        if (!is_terminal && !c->is_json) {
+            put_new_lines(dr_str_text(&table), dr_str_text(&before));
+        } else if (strcmp(dr_str_text(&table), dr_str_text(&before)) != 0) {
+            (void)fputs(is_terminal ? "\033[H\033[J" : "", stdout);
+            dr_cli_write(dr_str_text(&table), stdout);
         }
-        const enum dr_code rc = c->server != NULL ? dr_cli_forward(c, &is_moving, exit_out, err)
-                                                  : dr_cli_print_ops(c, clear, &is_moving, err);
         (void)fflush(stdout);
-        if (rc != DR_OK || !is_moving || ferror(stdout) != 0) {
-            return rc;
+        if (!is_moving || ferror(stdout) != 0) {
+            return DR_OK;
         }
-        (void)dr_wait_ms(ms, NULL, NULL);
+        dr_str_clear(&before);
+        dr_str_add(&before, dr_str_text(&table));
+        (void)dr_wait_ms(is_terminal ? LOOK_MS : PLAIN_TABLE_MS, NULL, NULL);
     }
 }
 

@@ -48,7 +48,7 @@ const char *dr_kinds_names(void)
 
 const struct dr_kind_words *dr_kinds_words(const char *name)
 {
-    static const struct dr_kind_words general = {"erase", "erases", "erased", "items"};
+    static const struct dr_kind_words general = {"delete", "deletes", "deleted", "items"};
     const struct dr_kind *kind = dr_kinds_find(name);
     return kind != NULL ? &kind->say : &general;
 }

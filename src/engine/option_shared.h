@@ -108,7 +108,7 @@
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
     DR_OPTION_SAMPLE, \
     DR_OPTION_VERBOSE, \
-    {"archive-days", "DAYS", "keep what was erased this long (default 30)", DR_OPT_DAYS, \
+    {"archive-days", "DAYS", "keep what was deleted this long (default 30)", DR_OPT_DAYS, \
      .key = "archive_days"}, \
     {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
      .key = "drift"}, \

@@ -159,6 +159,8 @@ static void write_end(const struct dr_progress *p, const struct dr_progress_view
     char eta[32];
     if (p->reason[0] != '\0') {
         (void)snprintf(buf, buf_bytes, "waiting: %s", p->reason);
+    } else if (v->is_eta_known && v->eta_ms == 0) {
+        buf[0] = '\0';
     } else if (v->is_eta_known) {
         (void)snprintf(buf, buf_bytes, "ETA %s", dr_human_ms(v->eta_ms, eta, sizeof eta));
     } else {
@@ -214,7 +216,7 @@ char *dr_progress_line(const struct dr_progress *p, dr_mono_ms now, unsigned wid
     size_t rate_columns = rate[0] == '\0' ? 0 : 2 + strlen(rate);
     size_t end_columns = 2 + count_columns(end);
     /* A reason to wait is what the reader needs most: it is cut at the width, never dropped. */
-    bool has_end = columns + end_columns <= width || p->reason[0] != '\0';
+    bool has_end = (end[0] != '\0' && columns + end_columns <= width) || p->reason[0] != '\0';
     columns += has_end ? end_columns : 0;
     bool has_rate = rate_columns > 0 && columns + rate_columns <= width;
     columns += has_rate ? rate_columns : 0;

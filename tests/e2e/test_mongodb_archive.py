@@ -185,6 +185,7 @@ def keys_of_every_type(shop):
     for text in typed:
         same([document["typed"] for document in lines(shop.drover, "--key", text)], [text])
     same([len(lines(shop.drover, "--key", text)) for text in ("42", '"42"', "43")], [2, 1, 0])
+    same([len(lines(shop.drover, f"_id={text}")) for text in ("42", "007", "8", OID, "43")], [2, 1, 1, 1, 0])
     for shown in shop.drover.json("archive", "show", "1", "--limit", "100")["rows"]:
         found, = shop.drover.json("archive", "find", "--table", "c", "--key", shown["key"])["found"]
         same((found["operation"], found["row"]), (1, shown["row"]))

@@ -271,6 +271,7 @@ def the_archive_is_shown_searched_exported_and_restored_in_part(s):
     assert [json.loads(line) for line in lines] == [
         {**point, "shard_key": None} for point in before.values() if point["payload"]["tenant"] == "acme"]
     assert special["id"] in s.drover("archive", "find", "--key", special["id"].upper(), "--json").stdout
+    assert len(json.loads(s.drover("archive", "find", "n=21", "tenant=acme", "--json").stdout)["found"]) == 1
     s.drover("restore", "1", "--yes", "--filter", '{"tags.name": "y"}')
     s.drover("restore", "1", "--yes", "--filter", '{"n": {"ge": 21, "lt": 25}}')
     s.drover("restore", "1", "--yes", "--key", "3")

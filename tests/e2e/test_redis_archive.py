@@ -245,6 +245,7 @@ def filters_and_keys_choose_whole_keys(site):
             ({"expires_at": "2096-10-02T08:06:40.123+01:00"}, "b"), ({"expires_at": {"lt": "2096-10-02"}}, ""),
             ({"key": {"ge": key("b"), "lt": key("h")}}, "bc"), ({"key": {"in": [key("a"), "other"]}}, "a")]:
         same((wanted, chosen("--filter", json.dumps(wanted))), (wanted, expected))
+    same([chosen("value=10"), chosen("value=10.0"), chosen("type=hash", "value.n=3")], ["b", "", "h"])
     for wrong, named in ({"ttl": 5}, "ttl"), ({"type": "hsah"}, "hsah"), ({"expires_at": "soon"}, "soon"):
         export(site, "--format", "jsonl", "--filter", json.dumps(wrong), code=INPUT)
         assert named in site.messages and site.messages.count("\n") == 1, site.messages

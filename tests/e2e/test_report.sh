@@ -24,9 +24,9 @@ expect 4 "a report in a folder that is not there" 'report.*nowhere' -- "$drover"
 expect_error 4 "a report over a device" INPUT '--report /dev/null' -- "$drover" run "$top/drop" --yes --report /dev/null
 truth "nothing was started" [ ! -e "$DROVER_DATA" ]
 
-expect 0 "a run with a report" 'TABLE +NODE +STATUS +CHUNKS +DELETED +ERROR' -- \
+expect 0 "a run with a report" 'TABLE +NODE +STATUS +DELETED$' -- \
     "$drover" --log-level info run "$top/drop" --yes --report "$report"
-truth "the table has a line of totals" grep -Eq '^TOTAL +completed +[0-9]+/[0-9]+ +4,000/4,000' "$out"
+truth "the table has a line of totals" grep -Eq '^TOTAL +completed +4,000/4,000' "$out"
 truth "the log says how it ended" grep -Eq 'op=1 status=done.*time="?0h 00m [0-9]{2}s"?.*dry_run=no' "$out"
 same "the report's end" "$(reported 'r["operation"], r["kind"], r["target"], r["dry_run"], r["status"]')" \
     "(1, 'tenant.drop', 'acme', False, 'done')"
@@ -55,7 +55,7 @@ same "a short form writes the report" "$(reported 'r["operation"], r["status"]')
 "$drover" --quiet rollback 2 --yes
 "$drover" run "$top/drop" --yes --json >"$top/out.json" 2>"$top/err"
 truth "--json prints no table" python3 -c 'import json, sys; json.load(open(sys.argv[1]))' "$top/out.json"
-truth "and none on standard error" sh -c '! grep -q CHUNKS "$1"' - "$top/err"
+truth "and none on standard error" sh -c '! grep -q TOTAL "$1"' - "$top/err"
 "$drover" --quiet rollback 3 --yes
 
 # A run that is paused from elsewhere, and one that is interrupted.

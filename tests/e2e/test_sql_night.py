@@ -117,12 +117,12 @@ def analyze_refreshes_the_statistics_of_every_purged_table(db):
 
 @case(*ALL)
 def the_summary_says_what_is_free_and_what_gives_it_back(db):
-    db.fill("wide", "id int PRIMARY KEY, body text", f"n, '{'x' * 1500}'", 900)
+    db.fill("wide", "id int PRIMARY KEY, body text", f"n, '{'x' * 1500}'", 2700)
     analyze_by_hand(db, "wide")
-    said = db.purge("wide", "id <= 600")
+    said = db.purge("wide", "id <= 1800")
     assert {"sqlite": "VACUUM", "postgres": "VACUUM FULL", "mariadb": "OPTIMIZE TABLE"}[db.dialect] in said
     space = json.loads(db.drover("--json", "report", "1"))["space"]
-    assert 600 * 1500 * 0.6 < space["free_bytes"] < 600 * 1500 * 2.5, space
+    assert 1800 * 1500 * 0.6 < space["free_bytes"] < 1800 * 1500 * 2.5, space
     db.drover("rollback", "1", "--yes")
     assert json.loads(db.drover("--json", "report", "1"))["space"] is None
 

@@ -20,7 +20,7 @@ static enum dr_code fail_rows(const struct manticore_store *s, struct dr_err *er
 {
     return dr_fail(err, DR_UNSUPPORTED,
                    "Manticore node %s: drover makes, moves and drops sharded tables here; it does "
-                   "not read or erase their rows",
+                   "not read or delete their rows",
                    s->shown);
 }
 

@@ -160,7 +160,7 @@ static enum dr_code drop_if_empty(struct mongodb_store *s, const char *ns, const
     if (!is_empty) {
         return dr_fail(
             err, DR_REFUSED,
-            "mongodb: %s is not empty: documents were added since it was erased; run the "
+            "mongodb: %s is not empty: documents were added since it was deleted; run the "
             "job again, or leave the collection",
             ns);
     }

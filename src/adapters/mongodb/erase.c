@@ -51,7 +51,7 @@ static enum dr_code check_place(const struct eraser *e, const bson_t *key, struc
     if (!is_in) {
         return dr_fail(
             err, DR_CORRUPT,
-            "%s: an item to erase does not lie in its chunk by its shard key; nothing was "
+            "%s: an item to delete does not lie in its chunk by its shard key; nothing was "
             "erased",
             c->ns);
     }
@@ -86,7 +86,7 @@ static enum dr_code check_layout(struct eraser *e, struct dr_err *err)
     DR_TRY(mongodb_node_use(s, r->node, err));
     DR_TRY(mongodb_coll_use(s, r->collection, err));
     if (!s->coll.is_there || s->coll.epoch != r->epoch) {
-        return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was erased",
+        return dr_fail(err, DR_STALE, "%s: its chunks have changed; nothing was deleted",
                        r->collection);
     }
     DR_TRY(mongodb_check_kind(s, &s->coll, err));
@@ -393,7 +393,7 @@ static enum dr_code send_delete(struct eraser *e, const uint32_t *pick, uint32_t
     DR_TRY(rc);
     if (erased > *named_out) {
         return dr_fail(err, DR_CORRUPT,
-                       "%s: a delete that named %u documents says it has erased %llu; check the "
+                       "%s: a delete that named %u documents says it has deleted %llu; check the "
                        "collection before retrying",
                        e->s->coll.ns, *named_out, (unsigned long long)erased);
     }

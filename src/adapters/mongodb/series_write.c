@@ -139,7 +139,7 @@ static enum dr_code erase_slices(struct mongodb_store *s, const struct dr_range 
     DR_AUTO(series) struct mongodb_series *t = NULL;
     DR_TRY(use_series(s, range, err));
     if (!s->coll.is_there || s->coll.epoch != range->epoch) {
-        return dr_fail(err, DR_STALE, "%s has changed; nothing was erased", range->collection);
+        return dr_fail(err, DR_STALE, "%s has changed; nothing was deleted", range->collection);
     }
     DR_TRY(mongodb_series_create(s, batch, &t, err));
     for (uint64_t from = 0; from < batch->count; from += t->count) {

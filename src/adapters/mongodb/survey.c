@@ -161,15 +161,16 @@ static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
     case MONGODB_VIEW:
         return "a view holds no documents of its own";
     case MONGODB_SYSTEM:
-        return "a system collection is never erased";
+        return "a system collection is never deleted";
     case MONGODB_TIMESERIES:
         return mongodb_dialect(s)->deletes_from_time_series
-                   ? "a time series is erased only with --time-series"
-                   : "a time series erases no single documents before MongoDB 7.0; drop it, or let "
+                   ? "a time series is deleted only with --time-series"
+                   : "a time series deletes no single documents before MongoDB 7.0; drop it, or "
+                     "let "
                      "it expire (collMod expireAfterSeconds)";
     case MONGODB_CAPPED:
         return !mongodb_dialect(s)->deletes_from_capped
-                   ? "a capped collection erases no documents before MongoDB 5.0.7; drop it"
+                   ? "a capped collection deletes no documents before MongoDB 5.0.7; drop it"
                    : NULL;
     case MONGODB_SHARDED:
         return mongodb_find_key_index(&s->coll, indexes, &key) != NULL

@@ -148,7 +148,7 @@ static void warn(const struct table *t, struct dr_str *warning)
     if (t->unknown > 0) {
         dr_str_addf(warning,
                     "%ssizes of %" PRIu64 " of %" PRIu64
-                    " chunks are unknown, but they are erased too (%s)",
+                    " chunks are unknown, but they are deleted too (%s)",
                     between, t->unknown, t->count, t->reason);
         between = "; ";
     }

@@ -117,7 +117,7 @@ static enum dr_code fail_lying(const struct mongodb_walk *w, const bson_t *doc, 
     enum dr_code rc =
         dr_fail(err, DR_CORRUPT,
                 "%s: the document %.200s %s; rebuild that index (validate tells more) before "
-                "anything is erased here",
+                "anything is deleted here",
                 w->range->collection, dr_discreet(text), how);
     bson_free(text);
     return rc;

@@ -208,7 +208,7 @@ static enum dr_code fail_replica(const struct redis_store *s, struct redis_node 
     }
     return dr_fail(
         err, DR_REFUSED,
-        "redis %s: is a replica; what is erased there comes back; name its primary in the URL",
+        "redis %s: is a replica; what is deleted there comes back; name its primary in the URL",
         n->name);
 }
 

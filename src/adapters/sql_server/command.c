@@ -193,7 +193,7 @@ static void drop_empty_tables(struct run *r)
         if (dr_sql_number(&r->x, "SELECT 1 FROM %s LIMIT 1", table) != 0) {
             dr_sql_fail(
                 &r->x, DR_REFUSED,
-                "table %s.%s still has rows; erase them first, so that they can be restored",
+                "table %s.%s still has rows; delete them first, so that they can be restored",
                 r->schema, c->table);
         }
         dr_str_addf(&sql, "%s%s", sql.len > 0 ? ", " : "DROP TABLE ", table);

@@ -29,9 +29,10 @@ enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *er
     uint64_t epoch = 0;
     DR_TRY(sql_store_epoch_now(c->store, c->range->collection, &epoch, err));
     if (epoch != c->range->epoch) {
-        return dr_fail(err, DR_STALE,
-                       "%s: its definition has changed since the plan was made; nothing was erased",
-                       c->range->collection);
+        return dr_fail(
+            err, DR_STALE,
+            "%s: its definition has changed since the plan was made; nothing was deleted",
+            c->range->collection);
     }
     return DR_OK;
 }

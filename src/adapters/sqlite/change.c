@@ -360,7 +360,7 @@ static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
     if (epoch != c->range->epoch) {
         return dr_fail(err, DR_STALE,
                        "%s: its layout has epoch %" PRIu64 " now, the plan was made for %" PRIu64
-                       "; nothing was erased",
+                       "; nothing was deleted",
                        c->range->collection, epoch, c->range->epoch);
     }
     return DR_OK;

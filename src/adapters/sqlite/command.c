@@ -106,7 +106,7 @@ static enum dr_code run_one(struct sqlite_node *n, const struct dr_store_command
     if (c->action == DR_DO_DROP_TABLE &&
         dr_sql_number(&x, "SELECT EXISTS(SELECT 1 FROM %s)", quoted) != 0) {
         return dr_fail(err, DR_REFUSED,
-                       "table %s still has rows; erase them first, so that they can be restored",
+                       "table %s still has rows; delete them first, so that they can be restored",
                        name);
     }
     return dr_sql_exec(&x, "DROP %s %s", type, quoted);

@@ -360,7 +360,7 @@ static enum dr_code fail_hash(const struct scan *c, const struct dr_value *store
     return dr_fail(
         err, DR_CORRUPT,
         "node %s, table %s, row %.200s: the stored hash is %.40s, but %s hashes to %" PRId64
-        "; correct the row before anything is erased by its hash",
+        "; correct the row before anything is deleted by its hash",
         c->node->name, c->walk.table->name, dr_discreet(dr_str_text(&id)), dr_str_text(&shown),
         c->walk.table->column[c->walk.hashed_column].name, right);
 }

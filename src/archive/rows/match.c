@@ -280,6 +280,28 @@ static enum dr_code create_state(const struct rows_form *form, const json_t *fil
     return rc;
 }
 
+/* {"as_typed": "40"} is a value that was typed without quotes. SQL rows and Redis keys read a text
+ * by the type of its column. Elsewhere it is the text, or the number or boolean that it spells. */
+static json_t *resolve_typed(const json_t *filter, enum dr_archived_kind kind)
+{
+    const char *field;
+    json_t *value;
+    json_t *resolved = json_copy((json_t *)filter);
+    json_object_foreach((json_t *)filter, field, value)
+    {
+        json_t *text = json_object_get(value, "as_typed");
+        if (json_is_string(text) && json_object_size(value) == 1) {
+            json_t *other = kind == DR_ARCHIVED_SQL_ROW || kind == DR_ARCHIVED_KEY
+                                ? NULL
+                                : json_loads(json_string_value(text), JSON_DECODE_ANY, NULL);
+            (void)json_object_set_new(resolved, field,
+                                      other == NULL ? json_incref(text)
+                                                    : json_pack("{s:[Oo]}", "in", text, other));
+        }
+    }
+    return resolved;
+}
+
 enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_query *query,
                                 struct dr_arena *a, struct dr_err *err)
 {
@@ -288,12 +310,14 @@ enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_q
         *m = (struct rows_match){.keys = &m->own_keys};
         table->form[k]->match = m;
     }
+    json_t *filter = resolve_typed(query->filter, table->shown.kind);
+    table->form[0]->match->filter = filter;
     DR_TRY(query->key_count > 0 ? compile_keys(table, query, err) : DR_OK);
     if (table->form[0]->decoder == NULL) {
-        return query->filter != NULL ? compile_filter(table, query->filter, a, err) : DR_OK;
+        return filter != NULL ? compile_filter(table, filter, a, err) : DR_OK;
     }
     for (size_t k = 0; k < table->form_count; k++) {
-        DR_TRY(create_state(table->form[k], query->filter, err));
+        DR_TRY(create_state(table->form[k], filter, err));
     }
     return DR_OK;
 }
@@ -305,6 +329,7 @@ void rows_match_release(struct rows_form *form)
             form->decoder->destroy(form->match->state);
         }
         rows_keys_fini(&form->match->own_keys);
+        json_decref(form->match->filter);
         form->match = NULL;
     }
 }

@@ -203,7 +203,8 @@ struct rows_match {
     bool has_hints;         /* a frame must hold one of `keys` */
     struct rows_keys *keys; /* `own_keys`, or those of a form with the same kind of key */
     struct rows_keys own_keys;
-    void *state; /* of a decoder */
+    void *state;    /* of a decoder */
+    json_t *filter; /* owned, since `state` may point into it; or NULL */
 };
 /* Sets `match` in each form of the table. Release with rows_match_release, also after an error. */
 DR_MUST enum dr_code rows_match_compile(struct rows_table *table, const struct dr_rows_query *query,

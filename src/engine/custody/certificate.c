@@ -329,7 +329,7 @@ void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
     }
 }
 
-bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
+bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out)
 {
     char word[WORD_BYTES];
     struct dr_err ignored = {0};
@@ -349,6 +349,9 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out)
     {
         if (json_array_size(value) > 0) {
             print_list(value, out);
+            continue;
+        }
+        if (!with_zeros && json_is_integer(value) && json_integer_value(value) == 0) {
             continue;
         }
         dr_str_addf(out, "%-*s", LABEL_WIDTH, label_of(key, word));

@@ -31,7 +31,7 @@ void dr_html_add_element(struct dr_str *out, const char *tag, const char *text);
 /* An HTML page to print. It has no script and loads nothing. */
 void dr_certificate_page(const json_t *facts, struct dr_str *out);
 /* The facts and the path of the page, for a terminal. False if there is no certificate. */
-bool dr_certificate_print(struct dr_queue *q, int64_t op_id, struct dr_str *out);
+bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out);
 /* Of an erasure of people: "verified", "result", and the lists that say where it is not verified.
  * NULL without such a certificate. Release it with json_decref. */
 json_t *dr_certificate_verdict(struct dr_queue *q, int64_t op_id);

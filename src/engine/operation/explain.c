@@ -79,7 +79,7 @@ static enum dr_code tell_steps(struct telling *t, enum dr_step_status status, co
     DR_TRY(dr_each_step(t->q, t->op->id, status, tell_step, t, err));
     if (t->op->count[status] > t->shown) {
         bool is_rest = t->shown > 0;
-        const char *name = dr_step_status_name(status);
+        const char *name = dr_show_step_status(status);
         dr_str_addf(t->out, "%s%llu %s are %s: drover steps %lld --status %s\n",
                     is_rest ? "... and " : "",
                     (unsigned long long)(t->op->count[status] - t->shown),
@@ -99,17 +99,13 @@ static void tell_state(struct telling *t)
 {
     const struct dr_op *op = t->op;
     char done[TEXT_BYTES];
-    char total[TEXT_BYTES];
-    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s: %s of about %s %s are %s",
-                (long long)op->id, op->kind, op->target, dr_op_status_name(op->status),
+    char total[DR_SHOW_ITEMS_BYTES];
+    char counts[DR_SHOW_COUNTS_BYTES];
+    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s: %s of about %s %s%s.\n",
+                (long long)op->id, op->kind, op->target, dr_show_status(t->q, op),
                 dr_human_count(op->items_done, done, sizeof done),
-                dr_human_count(op->items_estimated, total, sizeof total),
-                dr_kinds_words(op->kind)->items, dr_kinds_words(op->kind)->done);
-    if (op->items_undone + dr_show_not_restored(op) > 0) {
-        char counts[DR_SHOW_COUNTS_BYTES];
-        dr_str_addf(t->out, "; %s", dr_show_undo_counts(op, counts));
-    }
-    dr_str_add(t->out, ".\n");
+                dr_show_items(op, op->items_estimated, total), dr_kinds_words(op->kind)->done,
+                dr_show_undo_counts(op, counts));
     switch (op->wish) {
     case DR_WISH_HOLD:
         dr_str_addf(t->out, "It is only planned; approve it with: drover run %lld\n",
@@ -277,7 +273,7 @@ static void tell_undo(struct telling *t)
     if (op->is_past_no_return) {
         dr_str_add(t->out, "It cannot be undone any more: it is past its point of no return.\n");
     } else if (op->is_irreversible) {
-        dr_str_add(t->out, "It is irreversible: what is erased is not archived.\n");
+        dr_str_add(t->out, "It is irreversible: what is deleted is not archived.\n");
     } else if (op->is_archive_expired) {
         dr_str_add(t->out, "It cannot be undone any more: its archive has expired.\n");
     } else if (dr_show_is_undo_possible(op) && op->archive_until > 0) {
@@ -313,8 +309,10 @@ static enum dr_code tell_all(struct telling *t, struct dr_err *err)
     tell_state(t);
     tell_worker(t);
     dr_show_family(t->q, t->op, t->out);
-    DR_TRY(tell_steps(t, DR_S_LEASED, "Now:", NOW_SHOWN, false, err));
-    DR_TRY(tell_steps(t, DR_S_UNDOING, "Now putting back:", NOW_SHOWN, false, err));
+    const char *cut = dr_show_is_interrupted(t->q, t->op) ? "Interrupted in" : NULL;
+    DR_TRY(tell_steps(t, DR_S_LEASED, cut != NULL ? cut : "Now:", NOW_SHOWN, false, err));
+    DR_TRY(tell_steps(t, DR_S_UNDOING, cut != NULL ? cut : "Now putting back:", NOW_SHOWN, false,
+                      err));
     if (!is_over) {
         tell_limits(t);
         tell_disk(t);
@@ -353,10 +351,11 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
 {
     char holder[HOLDER_BYTES];
     const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(op);
-    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b}", "operation", (json_int_t)op->id, "status",
-                     dr_op_status_name(op->status), "waiting", dr_show_text_json(op->waiting),
-                     "explanation", lines_of(text), "has_worker",
-                     (int)dr_queue_is_owned(q, holder, sizeof holder), "can_undo", (int)can_undo);
+    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b}", "operation", (json_int_t)op->id,
+                     "status", dr_op_status_name(op->status), "waiting",
+                     dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",
+                     (int)dr_queue_is_owned(q, holder, sizeof holder), "can_undo", (int)can_undo,
+                     "interrupted", (int)dr_show_is_interrupted(q, op));
 }
 
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,

@@ -13,6 +13,7 @@
 #include "engine/operation/cause.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
+#include "engine/plan/nouns.h"
 #include "engine/queue/history.h"
 #include "obs/log.h"
 
@@ -73,26 +74,76 @@ uint64_t dr_show_not_restored(const struct dr_op *op)
 
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES])
 {
-    char a[COUNT_BYTES];
-    char b[COUNT_BYTES];
-    const bool is_restore = op->source_op != 0; /* what it has put back is its `done` */
-    int length =
-        snprintf(buf, DR_SHOW_COUNTS_BYTES, "%s%s%s conflict%s",
-                 is_restore ? "" : dr_human_count(op->items_undone, a, sizeof a),
-                 is_restore ? "" : " put back, ", dr_human_count(op->items_conflict, b, sizeof b),
-                 op->items_conflict == 1 ? "" : "s");
-    if (op->items_misfit + op->items_damaged > 0) {
-        length += snprintf(
-            buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length, ", %s misfit%s, %s damaged",
-            dr_human_count(op->items_misfit, a, sizeof a), op->items_misfit == 1 ? "" : "s",
-            dr_human_count(op->items_damaged, b, sizeof b));
-    }
-    if (op->items_left_out > 0) {
-        (void)snprintf(buf + length, DR_SHOW_COUNTS_BYTES - (size_t)length,
-                       ", %s of erased people left out",
-                       dr_human_count(op->items_left_out, a, sizeof a));
+    char count[COUNT_BYTES];
+    const struct {
+        uint64_t count;
+        const char *words, *plural;
+    } parts[] = {{op->source_op == 0 ? op->items_undone : 0, "put back", ""},
+                 {op->items_conflict, "conflict", "s"},
+                 {op->items_misfit, "misfit", "s"},
+                 {op->items_damaged, "damaged", ""},
+                 {op->items_left_out, "of erased people left out", ""}};
+    buf[0] = '\0';
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        if (parts[i].count > 0) {
+            (void)snprintf(buf + strlen(buf), DR_SHOW_COUNTS_BYTES - strlen(buf), ", %s %s%s",
+                           dr_human_count(parts[i].count, count, sizeof count), parts[i].words,
+                           parts[i].count == 1 ? "" : parts[i].plural);
+        }
     }
     return buf;
+}
+
+bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_owner owner;
+    if (op->started_at == 0 || dr_op_status_is_resting(op->status)) {
+        return false;
+    }
+    if (dr_queue_is_shared(q)) {
+        return !dr_queue_is_owned(q, owner.holder, sizeof owner.holder);
+    }
+    dr_queue_owner(q, &owner);
+    return owner.op_id != 0 ? owner.op_id != op->id && owner.op_id != op->parent_id
+                            : !dr_queue_is_owned(q, owner.holder, sizeof owner.holder);
+}
+
+const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)
+{
+    return dr_show_is_interrupted(q, op) ? DR_SHOW_INTERRUPTED : dr_op_status_name(op->status);
+}
+
+const char *dr_show_step_status(enum dr_step_status status)
+{
+    return status == DR_S_LEASED ? "started" : dr_step_status_name(status);
+}
+
+const char *dr_show_noun(const struct dr_op *op)
+{
+    const char *own = dr_kinds_words(op->kind)->items;
+    return strcmp(own, "items") == 0 ? dr_nouns_of(op->store_url)->items : own;
+}
+
+const char *dr_show_items(const struct dr_op *op, uint64_t count, char buf[DR_SHOW_ITEMS_BYTES])
+{
+    char number[COUNT_BYTES];
+    const char *noun = dr_show_noun(op);
+    (void)snprintf(buf, DR_SHOW_ITEMS_BYTES, "%s %.*s",
+                   dr_human_count(count, number, sizeof number), (int)strlen(noun) - (count == 1),
+                   noun);
+    return buf;
+}
+
+uint64_t dr_show_took_ms(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_rollback_run run;
+    uint32_t count = 0;
+    const bool is_undo = op->wish == DR_WISH_ROLLBACK &&
+                         dr_queue_rollbacks(q, op->id, 0, &run, 1, &count, NULL) == DR_OK &&
+                         count > 0;
+    const dr_wall_ms from = is_undo ? run.started_at : op->started_at;
+    const dr_wall_ms upto = op->ended_at != 0 ? op->ended_at : dr_wall_now();
+    return from != 0 && upto > from ? (uint64_t)(upto - from) : 0;
 }
 
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
@@ -221,6 +272,7 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     const bool is_named = dr_named_name_of(op->store_url, name) != NULL;
     struct dr_err ignored = {0};
     json_t *children = json_array();
+    dr_json_put(&j, "interrupted", json_boolean(dr_show_is_interrupted(q, op)));
     dr_json_put(&j, "store_name", is_named ? json_string(name) : json_null());
     dr_json_put(&j, "created_at", dr_json_time(op->created_at));
     dr_json_put(&j, "started_at", dr_json_time(op->started_at));
@@ -293,7 +345,7 @@ static void add_steps(const struct dr_op *op, struct dr_str *out)
         if (op->count[s] > 0) {
             dr_str_addf(out, "%s%s %s", separator,
                         dr_human_count(op->count[s], count, sizeof count),
-                        dr_step_status_name((enum dr_step_status)s));
+                        dr_show_step_status((enum dr_step_status)s));
             separator = ", ";
         }
     }
@@ -317,11 +369,17 @@ static void add_undo(const struct dr_op *op, struct dr_str *out)
     }
 }
 
+struct family {
+    struct dr_queue *q;
+    struct dr_str *out;
+};
+
 static enum dr_code add_child_line(void *arg, const struct dr_op *child, struct dr_err *err)
 {
     char items[COUNT_BYTES];
-    dr_str_addf(arg, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id, child->kind,
-                child->target, dr_op_status_name(child->status),
+    const struct family *f = arg;
+    dr_str_addf(f->out, "part:      %lld, %s of %s: %s, %s %s\n", (long long)child->id, child->kind,
+                child->target, dr_show_status(f->q, child),
                 dr_human_count(child->items_done, items, sizeof items),
                 dr_kinds_words(child->kind)->done);
     return DR_OK;
@@ -333,8 +391,17 @@ void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *o
     if (op->parent_id != 0) {
         dr_str_addf(out, "part of:   operation %lld\n", (long long)op->parent_id);
     }
-    if (op->has_children && dr_each_child(q, op->id, add_child_line, out, &err) != DR_OK) {
+    if (op->has_children &&
+        dr_each_child(q, op->id, add_child_line, &(struct family){q, out}, &err) != DR_OK) {
         dr_str_addf(out, "part:      not known: %s\n", err.msg);
+    }
+}
+
+static void add_time(const char *label, dr_wall_ms at, struct dr_str *out)
+{
+    char when[WHEN_BYTES];
+    if (at != 0) {
+        dr_str_addf(out, "%-10s %s\n", label, dr_show_when(at, when, sizeof when));
     }
 }
 
@@ -343,35 +410,33 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     char a[COUNT_BYTES];
     char b[COUNT_BYTES];
     char percent[COUNT_BYTES];
-    char when[WHEN_BYTES];
+    char counts[DR_SHOW_COUNTS_BYTES];
     char url[URL_BYTES];
     dr_str_addf(out, "operation: %lld (%s)\nkind:      %s\ntarget:    %s\nstore:     %s\n",
                 (long long)op->id, op->group, op->kind, op->target,
                 dr_url_redact(op->store_url, url, sizeof url));
     dr_selection_print(q, op, out);
-    dr_str_addf(out, "status:    %s", dr_op_status_name(op->status));
+    dr_str_addf(out, "status:    %s", dr_show_status(q, op));
     if (op->waiting[0] != '\0') {
         dr_str_addf(out, ", waiting: %s", op->waiting);
     }
-    dr_str_addf(out, "\nwish:      %s, by %s%s%s\n", dr_wish_name(op->wish), op->wish_by,
+    dr_str_addf(out, "\n%-10s %s%s%s\n",
+                op->wish == DR_WISH_HOLD ? "saved by:" : "asked by:", op->wish_by,
                 op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
     show_percent(op, percent, sizeof percent);
     dr_str_addf(
         out, "items:     %s of about %s %s (%s)", dr_human_count(op->items_done, a, sizeof a),
         dr_human_count(op->items_estimated, b, sizeof b), dr_kinds_words(op->kind)->done, percent);
-    if (op->status == DR_O_RUNNING && op->waiting[0] == '\0' && op->scan_left_ms > 0) {
+    if (op->status == DR_O_RUNNING && op->waiting[0] == '\0' && op->scan_left_ms > 0 &&
+        !dr_show_is_interrupted(q, op)) {
         dr_str_addf(out, ", ETA %s", dr_human_ms(op->scan_left_ms, a, sizeof a));
     }
-    if (op->items_undone + dr_show_not_restored(op) > 0) {
-        char counts[DR_SHOW_COUNTS_BYTES];
-        dr_str_addf(out, ", %s", dr_show_undo_counts(op, counts));
-    }
-    dr_str_addc(out, '\n');
+    dr_str_addf(out, "%s\n", dr_show_undo_counts(op, counts));
     add_steps(op, out);
     dr_show_family(q, op, out);
-    dr_str_addf(out, "created:   %s\n", dr_show_when(op->created_at, when, sizeof when));
-    dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
-    dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
+    add_time("created:", op->created_at, out);
+    add_time("started:", op->started_at, out);
+    add_time("ended:", op->ended_at, out);
     if (op->source_op != 0) {
         dr_str_add(out, "undo:      none: it is a restore\n");
         return;
@@ -383,23 +448,25 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     add_undo(op, out);
 }
 
-void dr_show_op_head(struct dr_str *out)
+void dr_show_op_head(dr_wall_ms now, struct dr_str *out)
 {
-    dr_str_addf(out, "%5s  %-16s %-17s %-24s %6s %15s  %s\n", "OP", "STATUS", "KIND", "TARGET",
-                "DONE", "ITEMS", "AGE");
+    dr_str_addf(out, "%5s  %-16s %-17s %-24s %6s %15s%s\n", "OP", "STATUS", "KIND", "TARGET",
+                "DONE", "ITEMS", now != 0 ? "  AGE" : "");
 }
 
-void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out)
+void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now, struct dr_str *out)
 {
     char percent[COUNT_BYTES];
-    char items[COUNT_BYTES];
-    char age[COUNT_BYTES];
+    char text[COUNT_BYTES];
     show_percent(op, percent, sizeof percent);
-    dr_str_addf(
-        out, "%5lld  %-16s %-17s %-24s %6s %15s  %s\n", (long long)op->id,
-        dr_op_status_name(op->status), op->kind, op->target, percent,
-        dr_human_count(op->items_done, items, sizeof items),
-        dr_human_ms(now > op->created_at ? (uint64_t)(now - op->created_at) : 0, age, sizeof age));
+    dr_str_addf(out, "%5lld  %-16s %-17s %-24s %6s %15s", (long long)op->id, dr_show_status(q, op),
+                op->kind, op->target, percent, dr_human_count(op->items_done, text, sizeof text));
+    if (now != 0) {
+        dr_str_addf(out, "  %s",
+                    dr_human_ms(now > op->created_at ? (uint64_t)(now - op->created_at) : 0, text,
+                                sizeof text));
+    }
+    dr_str_addc(out, '\n');
 }
 
 json_t *dr_show_step_json(const struct dr_step *s)

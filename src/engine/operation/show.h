@@ -22,8 +22,25 @@ json_t *dr_show_op_brief_json(struct dr_queue *q, const struct dr_op *op);
 void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
 /* A line for its parent, and one for each child. */
 void dr_show_family(struct dr_queue *q, const struct dr_op *op, struct dr_str *out);
-void dr_show_op_head(struct dr_str *out);
-void dr_show_op_line(const struct dr_op *op, dr_wall_ms now, struct dr_str *out);
+/* With `now` 0 there is no age, so a line changes only when its operation does. */
+void dr_show_op_head(dr_wall_ms now, struct dr_str *out);
+void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
+                     struct dr_str *out);
+
+#define DR_SHOW_INTERRUPTED "interrupted"
+/* It has begun and has work left, but no process does that work, as after a kill or Ctrl-C. */
+bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op);
+/* Statuses for people. JSON keeps the names of queue.h. */
+const char *dr_show_status(struct dr_queue *q, const struct dr_op *op);
+const char *dr_show_step_status(enum dr_step_status status);
+/* "rows", "keys": what the operation works on. */
+const char *dr_show_noun(const struct dr_op *op);
+enum { DR_SHOW_ITEMS_BYTES = 64 };
+/* "1 row", "2,000 keys". Returns `buf`. */
+const char *dr_show_items(const struct dr_op *op, uint64_t count, char buf[DR_SHOW_ITEMS_BYTES]);
+/* The time so far or in all; of a rollback, from its own start. */
+uint64_t dr_show_took_ms(struct dr_queue *q, const struct dr_op *op);
+
 json_t *dr_show_step_json(const struct dr_step *s); /* NULL if a text is not UTF-8 */
 /* "2026-11-21 05:48:26Z", "-" for 0; returns buf. */
 char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
@@ -38,7 +55,7 @@ void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *t
 /* Conflicts, misfits and damaged items together. */
 uint64_t dr_show_not_restored(const struct dr_op *op);
 enum { DR_SHOW_COUNTS_BYTES = 256 };
-/* "5 put back, 0 conflicts", with misfits and damage if there are any. Returns `buf`. */
+/* ", 5 put back, 1 conflict", with misfits and damage; zeros are left out. Returns `buf`. */
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
 /* What to do about a rollback that left misfits or damage. One line, without its end. */
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);

@@ -4,6 +4,8 @@
 
 #include "engine/plan/builder.h"
 
+enum { WORTH_SAYING_BYTES = 1000 * 1000 };
+
 static enum dr_code measure_table(struct dr_plan *p, const struct dr_plan_table *t,
                                   struct dr_store *store, struct dr_err *err)
 {
@@ -54,8 +56,8 @@ void dr_space_print(const json_t *summary, const struct dr_op *op, const char *l
 {
     char bytes[32];
     DR_AUTO(json) json_t *space = dr_space_json(summary, op);
-    if (space != NULL) {
-        const json_int_t free_bytes = dr_json_get_integer(space, "free_bytes");
+    const json_int_t free_bytes = dr_json_get_integer(space, "free_bytes");
+    if (free_bytes >= WORTH_SAYING_BYTES) {
         dr_str_addf(out,
                     "%sabout %s is now free inside the tables, whose files keep their size; %s\n",
                     label, dr_human_bytes((uint64_t)free_bytes, bytes, sizeof bytes),

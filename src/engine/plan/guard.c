@@ -156,7 +156,7 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
                        c->name);
     }
     if (c->is_system) {
-        return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never erased",
+        return dr_fail(err, DR_REFUSED, "%s belongs to the database system and is never deleted",
                        c->name);
     }
     if (c->refusal != NULL) {
@@ -179,7 +179,7 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
     }
     if (!p->request->irreversible && (p->can & DR_CAN_RESTORE) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,
-                       "%s: this store cannot put items back; set \"irreversible\": true to erase "
+                       "%s: this store cannot put items back; set \"irreversible\": true to delete "
                        "without undo",
                        c->name);
     }

@@ -232,13 +232,14 @@ static void add_totals(const struct dr_plan *p, struct dr_str *out)
     dr_str_addf(out, "total: %s step%s, ", dr_human_count(p->step_count, number, sizeof number),
                 p->step_count == 1 ? "" : "s");
     plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
+    const uint64_t last = p->part_count > 0 ? p->total : p->estimated;
     if (p->part_count > 0) {
         dr_str_addf(out, " of %s%s", plan_about_total(p),
                     dr_human_count(p->total, number, sizeof number));
     }
-    dr_str_addf(out, " %s to %s\n", say->items, say->verb);
+    dr_str_addf(out, " %.*s to %s\n", (int)strlen(say->items) - (last == 1), say->items, say->verb);
     if (p->part_count > 0 && p->estimated == 0 && p->is_estimate_known) {
-        dr_str_add(out, "nothing to erase now; the steps erase what arrives before they run\n");
+        dr_str_add(out, "nothing to delete now; the steps delete what arrives before they run\n");
     }
     add_undo(p, out);
     add_speed(p, out);

@@ -49,7 +49,9 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
         dr_str_addf(out, " of %s%s", plan_about_total(p),
                     dr_human_count(p->total, text, sizeof text));
     }
-    dr_str_addf(out, " %s in ", strcmp(items, "items") == 0 ? nouns->items : items);
+    items = strcmp(items, "items") == 0 ? nouns->items : items;
+    dr_str_addf(out, " %.*s in ",
+                (int)strlen(items) - ((p->total > 0 ? p->total : p->estimated) == 1), items);
     if (p->part_count == 1) {
         dr_str_addf(out, "%s ", nouns->collection);
     }

@@ -116,9 +116,13 @@ void dr_rollback_print_counts(const json_t *preview, struct dr_str *out)
     json_t *count;
     dr_str_addf(out, "restored:  %s, of which %s are missing now\n", count_of(items, "undone", a),
                 count_of(items, "missing", b));
-    dr_str_addf(out, "conflicts: %s\n", count_of(items, "conflicts", a));
-    dr_str_addf(out, "misfits:   %s\n", count_of(items, "misfits", a));
-    dr_str_addf(out, "damaged:   %s\n", count_of(items, "damaged", a));
+    for (const char *const *key = (const char *[]){"conflicts", "misfits", "damaged", NULL};
+         *key != NULL; key++) {
+        if (dr_json_get_integer(items, *key) > 0) {
+            dr_str_addf(out, "%s:%*s%s\n", *key, (int)(sizeof "conflicts" - strlen(*key)), "",
+                        count_of(items, *key, a));
+        }
+    }
     if (dr_json_get_integer(items, "left_out") > 0) {
         dr_str_addf(out, "left out:  %s of erased people\n", count_of(items, "left_out", a));
     }
@@ -141,9 +145,10 @@ void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str 
         dr_json_get_integer(causes, dr_reject_cause_name(DR_REJECT_LATER_UNKNOWN));
     if (items > 0) {
         dr_str_addf(out,
-                    "%s items were left alone, because a later operation has or may have deleted "
+                    "%s item%s left alone, because a later operation has or may have deleted "
                     "or masked them; to put them back too: drover rollback %lld --undo-later\n",
-                    dr_human_count((uint64_t)items, count, sizeof count), (long long)op_id);
+                    dr_human_count((uint64_t)items, count, sizeof count),
+                    items == 1 ? " was" : "s were", (long long)op_id);
     }
 }
 

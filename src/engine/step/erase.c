@@ -284,7 +284,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
             report->is_done = true; /* late items do not need a higher limit */
             return DR_OK;
         }
-        return dr_fail(err, DR_BRAKED, "%s on %s: items are left, but none may be erased now",
+        return dr_fail(err, DR_BRAKED, "%s on %s: items are left, but none may be deleted now",
                        run->spec.range.collection, run->spec.range.node);
     }
     report->read = b->looked > b->count ? b->looked : b->count;

@@ -176,7 +176,7 @@ enum dr_code dr_step_resolve_frame(struct dr_step_run *run, struct dr_archive_re
         rc = dr_move_settle(run, reader, n, &tally, err);
     }
     if (rc != DR_OK) {
-        dr_wrap(err, "finding out what frame %" PRIu64 " of step %" PRId64 " has erased", n,
+        dr_wrap(err, "finding out what frame %" PRIu64 " of step %" PRId64 " has deleted", n,
                 run->lease->step_id);
         return rc;
     }

@@ -191,7 +191,7 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     tally->changed += b->count - m->part.count; /* so that they are pending */
     DR_TRY(rc);
     if (mark_stayers(run) + tally->erased != b->count) {
-        return dr_fail(err, DR_UNKNOWN, "the store has not said which items it has erased");
+        return dr_fail(err, DR_UNKNOWN, "the store has not said which items it has deleted");
     }
     return DR_OK;
 }

@@ -144,7 +144,7 @@ static enum dr_code end_pass(struct passes *p, const struct dr_range *range,
         report->note_code = DR_NOTE_KEYS_REWRITTEN;
     } else if (p->stalled >= PASSES_MAX) {
         return dr_fail(err, DR_CONFLICT,
-                       "%s on %s: %llu items could not be erased in %d passes, because they are "
+                       "%s on %s: %llu items could not be deleted in %d passes, because they are "
                        "locked or they change all the time; retry when they are no longer in use",
                        range->collection, range->node, skipped, PASSES_MAX);
     }

@@ -80,7 +80,7 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
         return dr_fail(
             err, DR_CONFLICT,
             "%s on %s: %" PRIu64
-            " items remain after the deletion; stop whatever is still writing them, erase "
+            " items remain after the deletion; stop whatever is still writing them, delete "
             "them with a new operation, then retry this step",
             run->spec.range.collection, run->spec.range.node, rows);
     }

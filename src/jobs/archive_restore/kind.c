@@ -54,7 +54,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 static const struct dr_form form = {
     .command = "restore",
     .summary = "bring chosen rows back from an archive, here or elsewhere",
-    .help = "Restores the rows, documents or keys that operation OP deleted and that --key, "
+    .help = "Restores the rows, documents or keys that operation OP deleted and that COLUMN=VALUE, "
+            "--key, "
             "--filter or --table selects, as a new operation. From a purge with children, a row "
             "comes back with all that belonged to it. Nothing is overwritten, and every item is "
             "read back. If some do not fit or are damaged, they are listed and the exit code is 9. "
@@ -62,7 +63,7 @@ static const struct dr_form form = {
             "(docs/restore.md).",
     .options = options,
     .name_key = "operation",
-    .name_word = "OP",
+    .name_word = "OP [COLUMN=VALUE...]",
     .finish = finish,
 };
 

@@ -55,7 +55,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "purge",
-    .summary = "erase rows that a filter selects",
+    .summary = "delete rows that a filter selects",
     .help = "Builds a purge job from its options and runs it. Needs --url, --database, "
             "--collection, and --filter or --older-than with --field. On MongoDB, --filter also "
             "takes a query as in mongosh; one "
@@ -67,8 +67,8 @@ static const struct dr_form form = {
 const struct dr_kind dr_purge_kind = {
     .name = "purge",
     .schema = schema_yaml,
-    .summary = "Erase what a filter selects in one collection",
-    .say = {"erase", "erases", "erased", "items"},
+    .summary = "Delete what a filter selects in one collection",
+    .say = {"delete", "deletes", "deleted", "items"},
     .policy = {.engines = "sqlite mysql postgres catalog mongodb manticore",
                .keys = "",
                .table_key = "collection"},

@@ -63,7 +63,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "s3 purge",
-    .summary = "erase objects in S3 by name, folder or age",
+    .summary = "delete objects in S3 by name, folder or age",
     .help = "Builds an s3.purge job and runs it. A prefix is a folder: users/4 does not include "
             "users/42. An object goes with all its versions. The endpoint and the credentials come "
             "from the AWS_* variables (docs/s3-purge.md).",
@@ -74,8 +74,8 @@ static const struct dr_form form = {
 const struct dr_kind dr_s3_purge_kind = {
     .name = "s3.purge",
     .schema = schema_yaml,
-    .summary = "Erase the objects of an S3 bucket by name, prefix or age",
-    .say = {"erase", "erases", "erased", "objects"},
+    .summary = "Delete the objects of an S3 bucket by name, prefix or age",
+    .say = {"delete", "deletes", "deleted", "objects"},
     .form = &form,
     .policy = {.engines = "s3"},
     .has_own_database = true,

@@ -38,7 +38,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 static const struct dr_form form = {
     .command = "tenant drop",
-    .summary = "erase all of one database",
+    .summary = "delete all of one database",
     .help =
         "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
         "--tenant the tenant is a set of rows instead (docs/purge-with-children.md).",
@@ -61,8 +61,8 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
 const struct dr_kind dr_tenant_drop_kind = {
     .name = "tenant.drop",
     .schema = schema_yaml,
-    .summary = "Erase everything in a database, or the collections named",
-    .say = {"erase", "erases", "erased", "items"},
+    .summary = "Delete everything in a database, or the collections named",
+    .say = {"delete", "deletes", "deleted", "items"},
     .policy = {.engines = "sqlite mysql postgres mongodb", .keys = "", .table_key = "collections"},
     .form = &form,
     .details_bytes = sizeof(struct dr_tenant_drop),

@@ -24,7 +24,7 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
     if (c->has_reference) {
         dr_plan_warn(p, &w->part,
                      is_named ? "other collections refer to it, perhaps ones that stay"
-                              : "other collections refer to it: erased after them");
+                              : "other collections refer to it: deleted after them");
     }
     return is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : DR_OK;
 }
@@ -51,7 +51,7 @@ static enum dr_code plan_linked(struct dr_plan *p, struct dr_walk *w, struct lin
     }
     w->count = 0;
     w->part.steps = c->rows_total > 0 || w->is_dropped; /* it shares them */
-    w->part.why = "erased with the other linked tables, children before parents";
+    w->part.why = "deleted with the other linked tables, children before parents";
     w->part.is_dropped = w->is_dropped;
     dr_str_addf(&l->names, "%s%s%s", l->names.len > 0 ? ", " : "", c->name,
                 w->is_dropped ? " (then dropped)" : "");
@@ -116,7 +116,8 @@ enum dr_code dr_tenant_drop_plan(struct dr_plan *p, struct dr_err *err)
         }
     }
     if (!has_data) {
-        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database", p->target);
+        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to delete in this database",
+                       p->target);
     }
     add_steps(p, walks, count, &linked);
     return DR_OK;

@@ -193,7 +193,7 @@ static void explain_wait(struct queue_statement *st, struct dr_step *s)
         s->waits_for_step = is_undo ? s->rollback_wait_for_id : s->wait_for_id;
         (void)snprintf(s->waits_because, sizeof s->waits_because,
                        "waits for step %" PRId64 ", which is %s", s->waits_for_step,
-                       is_stuck ? "quarantined" : dr_step_status_name(other));
+                       is_stuck ? "quarantined" : "not finished");
     } else if (is_undo ? stage > (int64_t)s->stage : stage < (int64_t)s->stage) {
         s->waits_for_stage = stage;
         (void)snprintf(s->waits_because, sizeof s->waits_because, "waits for stage %" PRId64 "%s",

@@ -12,7 +12,7 @@ enum { SECONDS_PER_DAY = 86400 };
 
 /* With a configuration file nothing is erased unless that file, or --live, says so. */
 static const struct dr_option options[] = {
-    {"live", NULL, "erase although the --config file says dry_run (its default)",
+    {"live", NULL, "delete although the --config file says dry_run (its default)",
      .type = DR_OPT_FLAG},
     {"url", "URL", "the cluster's router: mongodb://host:27017", DR_OPT_TEXT, .key = "store",
      .is_required = true, .is_url = true},
@@ -137,12 +137,13 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 static const struct dr_form form = {
     .command = "mongodb drop",
     .summary = "empty a tenant's MongoDB database, chunk by chunk",
-    .help = "Builds a mongodb.drop job and runs it. Either --config FILE, a JSON object with "
-            "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
-            "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "
-            "(docs/mongodb-drop.md); it is a dry run unless the file says \"dry_run\": false or "
-            "--live is given. Or --url and --database; that erases unless --dry-run is given. What "
-            "was interrupted goes on with drover run OP.",
+    .help =
+        "Builds a mongodb.drop job and runs it. Either --config FILE, a JSON object with "
+        "mongo_uri, tenant_db_name, config_db_name, alcatraz_db_name, log_file, log_level, "
+        "dry_run, deletes_per_batch, concurrent_deletion_enabled, writeConcern and more "
+        "(docs/mongodb-drop.md); it is a dry run unless the file says \"dry_run\": false or "
+        "--live is given. Or --url and --database; that deletes unless --dry-run is given. What "
+        "was interrupted goes on with drover run OP.",
     .options = options,
     .title = "rolling drop",
     .reads_config = true,
@@ -152,8 +153,8 @@ static const struct dr_form form = {
 const struct dr_kind dr_mongodb_drop_kind = {
     .name = "mongodb.drop",
     .schema = schema_yaml,
-    .summary = "Erase a tenant's data from a MongoDB cluster, chunk by chunk",
-    .say = {"erase", "erases", "erased", "documents"},
+    .summary = "Delete a tenant's data from a MongoDB cluster, chunk by chunk",
+    .say = {"delete", "deletes", "deleted", "documents"},
     .policy = {.engines = "mongodb",
                .keys = "",
                .table_key = "collections",

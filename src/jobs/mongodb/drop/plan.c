@@ -390,7 +390,7 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
     }
     DR_TRY(dr_plan_guard_collection(p, c, err));
     if (obstacle != NULL) {
-        return dr_fail(err, DR_REFUSED, "%s cannot be erased document by document: %s", c->name,
+        return dr_fail(err, DR_REFUSED, "%s cannot be deleted document by document: %s", c->name,
                        obstacle);
     }
     DR_TRY(wants(p)->has_filter ? plan_filtered(p, w, err) : plan_whole(p, w, err));
@@ -496,7 +496,7 @@ enum dr_code dr_mongodb_drop_plan(struct dr_plan *p, struct dr_err *err)
         }
     }
     if (!has_data && !wants(p)->is_purge) { /* a purge has checked its names in the survey */
-        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to erase in this database",
+        return dr_fail(err, DR_NOT_FOUND, "%s: no collection to delete in this database",
                        p->request->database);
     }
     join_buckets(p, walks, count);

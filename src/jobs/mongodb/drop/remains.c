@@ -42,7 +42,7 @@ static bool plan_files(struct dr_plan *p, struct dr_walk *w, const json_t *facts
         json_object_get(json_object_get(p->extra, "collections"), chunks) == NULL) {
         dr_plan_add_scope(
             p, "note",
-            "%s: the contents of GridFS files stay there; drover mongodb purge erases "
+            "%s: the contents of GridFS files stay there; drover mongodb purge deletes "
             "files with their chunks",
             chunks);
     }

@@ -101,13 +101,13 @@ static enum dr_code guard_filter(const struct dr_request *r, struct dr_err *err)
     if (json_object_size(filter) == 0) {
         return dr_fail(err, DR_REFUSED,
                        "\"filter\": {} matches every document; leave the key out if all of %s.%s "
-                       "should be erased",
+                       "should be deleted",
                        r->database, r->collections.name[0]);
     }
     const char *bad = find_bad_operator(filter, 0);
     if (bad != NULL) {
         return dr_fail(err, DR_REFUSED,
-                       "the filter uses %s, which cannot select what is erased; write it with "
+                       "the filter uses %s, which cannot select what is deleted; write it with "
                        "comparisons of fields",
                        bad);
     }
@@ -150,7 +150,7 @@ static enum dr_code guard_status(const struct dr_request *r, struct dr_err *err)
     }
     if (strcmp(name, r->database) == 0) {
         return dr_fail(err, DR_REFUSED,
-                       "status_database: \"%s\" is the database to be erased; status documents "
+                       "status_database: \"%s\" is the database to be deleted; status documents "
                        "need another one",
                        name);
     }

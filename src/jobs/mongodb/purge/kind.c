@@ -65,7 +65,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 
 const struct dr_form dr_mongodb_purge_form = {
     .command = "mongodb purge",
-    .summary = "erase old MongoDB documents, or one customer's",
+    .summary = "delete old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
         "--field and --collection, or --keep-newest (docs/ages.md), or --tenant, or "
@@ -79,8 +79,8 @@ const struct dr_form dr_mongodb_purge_form = {
 const struct dr_kind dr_mongodb_purge_kind = {
     .name = "mongodb.purge",
     .schema = schema_yaml,
-    .summary = "Erase MongoDB documents by age, by tenant or by filter",
-    .say = {"erase", "erases", "erased", "documents"},
+    .summary = "Delete MongoDB documents by age, by tenant or by filter",
+    .say = {"delete", "deletes", "deleted", "documents"},
     .policy = {.engines = "mongodb", .table_key = "collections", .has_database_in_url = true},
     .form = &dr_mongodb_purge_form,
     .keys = dr_mongodb_purge_keys,

@@ -104,7 +104,7 @@ enum dr_code dr_mongodb_purge_parse(struct dr_jr *jr, struct dr_request *r, stru
     DR_TRY(read_tenant(jr, r, err));
     if (r->age == NULL && !has(r, "tenant_field") && !has(r, "filter")) {
         return dr_fail(err, DR_INPUT,
-                       "%s: say what to erase with \"older_than\", \"keep_newest\", "
+                       "%s: say what to delete with \"older_than\", \"keep_newest\", "
                        "\"tenant_field\" or \"filter\"",
                        jr->path);
     }

@@ -12,7 +12,7 @@ static const struct dr_option options[] = {
      .is_required = true, .is_url = true},
     {"collection", "NAME", "the collection, or an alias of it", DR_OPT_TEXT, .key = "collection",
      .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
-    {"filter", "JSON", "the points to erase, as a filter of Qdrant", DR_OPT_JSON, .key = "filter",
+    {"filter", "JSON", "the points to delete, as a filter of Qdrant", DR_OPT_JSON, .key = "filter",
      .shown = 2, .traits = DR_KEY_SELECTS, .safe_edit = DR_EDIT_MORE_MEMBERS},
     DR_OPTIONS_OLDER_THAN,
     {"whole-collection", NULL, "allow a filter that matches every point", DR_OPT_FLAG,
@@ -23,7 +23,7 @@ static const struct dr_option options[] = {
 
 static const struct dr_form form = {
     .command = "qdrant purge",
-    .summary = "erase Qdrant points that match a filter",
+    .summary = "delete Qdrant points that match a filter",
     .help = "Builds a qdrant.purge job and runs it. Needs --filter, or --older-than with --field. "
             "The filter has Qdrant's own form, such as "
             "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}. The API key is "
@@ -40,8 +40,8 @@ static const struct dr_option keys[] = {
 const struct dr_kind dr_qdrant_purge_kind = {
     .name = "qdrant.purge",
     .schema = schema_yaml,
-    .summary = "Erase the points of a Qdrant collection that match a filter",
-    .say = {"erase", "erases", "erased", "points"},
+    .summary = "Delete the points of a Qdrant collection that match a filter",
+    .say = {"delete", "deletes", "deleted", "points"},
     .policy = {.engines = "qdrant", .table_key = "collection"},
     .form = &form,
     .keys = keys,

@@ -121,8 +121,8 @@ static const struct dr_form form = {
 const struct dr_kind dr_redis_purge_kind = {
     .name = "redis.purge",
     .schema = schema_yaml,
-    .summary = "Erase Redis keys by pattern, type, expiry, idle time or size",
-    .say = {"erase", "erases", "erased", "keys"},
+    .summary = "Delete Redis keys by pattern, type, expiry, idle time or size",
+    .say = {"delete", "deletes", "deleted", "keys"},
     .policy = {.engines = "redis"},
     .form = &form,
     .keys = other_keys,

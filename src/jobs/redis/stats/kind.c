@@ -107,8 +107,8 @@ static const struct dr_form form = {
 const struct dr_kind dr_redis_stats_kind = {
     .name = "redis.purge-stats",
     .schema = schema_yaml,
-    .summary = "Erase the statistics of services from Redis",
-    .say = {"erase", "erases", "erased", "keys"},
+    .summary = "Delete the statistics of services from Redis",
+    .say = {"delete", "deletes", "deleted", "keys"},
     .policy = {.engines = "redis", .keys = "services marked zero_values"},
     .form = &form,
     .keys = keys,

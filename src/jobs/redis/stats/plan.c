@@ -107,7 +107,7 @@ static const char *say_not_generated(const struct dr_plan *p, const struct facts
         return "keys of one service lie in many slots: the layout has no hash tag around $service";
     }
     if ((p->can & DR_CAN_KEY_LIST) == 0) {
-        return "this store does not erase generated keys";
+        return "this store does not delete generated keys";
     }
     return NULL;
 }

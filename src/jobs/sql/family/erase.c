@@ -161,7 +161,7 @@ static void give_way(struct family_run *r, const struct family_rows *keys)
     } else if (roots > 1) {
         r->roots_max = clamp(roots / SHRINK_FACTOR, roots);
     } else if (r->stop == FAMILY_FULL && !is_locked) {
-        dr_sql_fail(&db->x, DR_BRAKED, "no more rows may be erased");
+        dr_sql_fail(&db->x, DR_BRAKED, "no more rows may be deleted");
     } else {
         r->state.needs_pass = r->state.needs_pass || is_locked;
         r->state.is_begun = false;

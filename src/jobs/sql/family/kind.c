@@ -23,8 +23,8 @@ static const struct dr_option keys[] = {
 const struct dr_kind dr_sql_family_kind = {
     .name = DR_SQL_FAMILY_NAME,
     .schema = schema_yaml,
-    .summary = "Erase chosen rows of an SQL database with everything that belongs to them",
-    .say = {"erase", "erases", "erased", "rows"},
+    .summary = "Delete chosen rows of an SQL database with everything that belongs to them",
+    .say = {"delete", "deletes", "deleted", "rows"},
     .policy = {.engines = "sqlite mysql postgres",
                .keys = "with_children skip_referenced cut_chain keep relations tenant",
                .table_key = "table"},

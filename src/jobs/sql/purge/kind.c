@@ -144,8 +144,8 @@ const struct dr_form dr_sql_purge_form = {
 const struct dr_kind dr_sql_purge_kind = {
     .name = "sql.purge",
     .schema = schema_yaml,
-    .summary = "Erase the rows of an SQL table that an expression selects",
-    .say = {"erase", "erases", "erased", "rows"},
+    .summary = "Delete the rows of an SQL table that an expression selects",
+    .say = {"delete", "deletes", "deleted", "rows"},
     .policy = {.engines = "sqlite mysql postgres catalog", .table_key = "table"},
     .form = &dr_sql_purge_form,
     .keys = dr_sql_purge_keys,

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Replaces "last" with an operation's number, and COLUMN=VALUE with a filter. That happens once, on
+ * the client, so an action or a daemon sees only the long form. Main thread. */
+#include <string.h>
+#include <unistd.h>
+
+#include "base/json_build.h"
+#include "cli/look_cmd.h"
+#include "cli/remote_private.h"
+
+enum { PATH_BYTES = 64 };
+
+static const char last_word[] = "last";
+
+/* A file or folder of that name comes first, as it did before these forms were known. */
+static bool is_path(const struct dr_cli *c, const char *word)
+{
+    const char *args = c->command->args;
+    return (strstr(args, "PATH") != NULL || strstr(args, "JOB") != NULL) &&
+           (access(word, F_OK) == 0 || strcspn(word, "/") < strcspn(word, "="));
+}
+
+/* --- COLUMN=VALUE ----------------------------------------------------------------------------- */
+
+/* Only the archive knows whether 40 or true is a text; see archive/rows/match.c. */
+static json_t *value_json(const char *text)
+{
+    DR_AUTO(json) json_t *other = json_loads(text, JSON_DECODE_ANY, NULL);
+    return json_is_number(other) || json_is_boolean(other) ? json_pack("{s:s}", "as_typed", text)
+                                                           : json_string(text);
+}
+
+static enum dr_code add_condition(json_t *filter, const char *word, struct dr_err *err)
+{
+    const size_t length = strcspn(word, "=");
+    if (length == 0 || word[length] == '\0' || strchr("<>! ", word[length - 1]) != NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "\"%.60s\" is not COLUMN=VALUE; for other comparisons use --filter, as in "
+                       "{\"id\": {\"lt\": 100}}",
+                       word);
+    }
+    if (json_object_getn(filter, word, length) != NULL) {
+        return dr_fail(err, DR_USAGE,
+                       "%.*s is given twice; for several values use --filter, as in "
+                       "{\"id\": {\"in\": [1, 2]}}",
+                       (int)length, word);
+    }
+    return json_object_setn_new(filter, word, length, value_json(word + length + 1)) == 0
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "COLUMN=VALUE is not valid UTF-8; convert it");
+}
+
+static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *filter = json_object();
+    const struct dr_option *o = dr_option_find(c->command->options, "filter");
+    const struct dr_given *given = dr_args_given(a, o);
+    const size_t at = given != NULL ? (size_t)(given - a->given) : a->given_count;
+    const bool is_json = given != NULL && (given->text[strspn(given->text, " \t\r\n")] == '{' ||
+                                           strchr(given->text, '=') == NULL);
+    const bool keeps_first =
+        c->word_count > 0 &&
+        (c->command->words_min > 0 || strchr(c->word[0], '=') == NULL || is_path(c, c->word[0]));
+    DR_TRY(given == NULL || is_json ? DR_OK : add_condition(filter, given->text, err));
+    for (uint32_t i = keeps_first; i < c->word_count; i++) {
+        DR_TRY(add_condition(filter, c->word[i], err));
+    }
+    if (json_object_size(filter) == 0) {
+        return DR_OK;
+    }
+    if (is_json || dr_args_has(a, "key") || at == DR_ARGS_OPTIONS_MAX) {
+        return dr_fail(err, DR_USAGE,
+                       "COLUMN=VALUE cannot be combined with --key or --filter JSON");
+    }
+    c->word_count = keeps_first;
+    c->filter_text = dr_json_text(filter);
+    a->given[at] = (struct dr_given){.option = o, .text = c->filter_text};
+    a->given_count += given == NULL;
+    return DR_OK;
+}
+
+/* --- last ------------------------------------------------------------------------------------- */
+
+enum dr_code dr_cli_read_shorthand(struct dr_cli *c, struct dr_args *a, struct dr_err *err)
+{
+    if (strstr(c->command->args, "COLUMN=VALUE") != NULL) {
+        DR_TRY(read_conditions(c, a, err));
+    }
+    if (c->word_count > 0 && strstr(c->command->args, "OP") != NULL &&
+        strcmp(c->word[0], last_word) == 0 && !is_path(c, last_word)) {
+        a->word[c->word - a->word] = c->last_text;
+        c->last_text[0] = '0';
+    }
+    for (struct dr_given *g = a->given; g < a->given + a->given_count; g++) {
+        if (dr_option_takes_last(g->option, g->text)) {
+            g->text = c->last_text;
+            c->last_text[0] = '0';
+        }
+    }
+    return DR_OK;
+}
+
+/* The newest operation below `before` (0: of all), or NULL. */
+static enum dr_code read_newest(struct dr_cli *c, int64_t before, json_t **out, struct dr_err *err)
+{
+    if (c->server != NULL) {
+        char path[PATH_BYTES];
+        DR_AUTO(json) json_t *page = NULL;
+        const struct dr_cli_request request = {
+            .method = "GET", .path = path, .is_repeatable = true};
+        (void)snprintf(path, sizeof path, "/operations?limit=1&before=%lld",
+                       (long long)(before != 0 ? before : INT64_MAX));
+        DR_TRY(dr_cli_request(c, &request, &page, err));
+        *out = json_incref(json_array_get(json_object_get(page, "operations"), 0));
+        return DR_OK;
+    }
+    struct dr_op op;
+    uint32_t count = 0;
+    DR_TRY(dr_cli_queue(c, true, err));
+    DR_TRY(dr_queue_ops(c->queue, before, &op, 1, &count, err));
+    *out = count > 0 ? dr_show_op_brief_json(c->queue, &op) : NULL;
+    return DR_OK;
+}
+
+/* The parts of an operation, such as those of an erasure, do not count. */
+enum dr_code dr_cli_find_last(struct dr_cli *c, struct dr_err *err)
+{
+    for (int64_t id = 0; c->last_text[0] == '0';) {
+        DR_AUTO(json) json_t *op = NULL;
+        DR_AUTO(str) struct dr_str target = {0};
+        DR_TRY(read_newest(c, id, &op, err));
+        id = dr_json_get_integer(op, "id");
+        if (id == 0) {
+            return dr_fail(err, DR_NOT_FOUND, "there is no last operation: nothing was run yet");
+        }
+        if (dr_json_get_integer(op, "parent") == 0) {
+            (void)snprintf(c->last_text, sizeof c->last_text, "%lld", (long long)id);
+            dr_cli_add_visible(json_object_get(op, "target"), &target);
+            (void)fprintf(stderr, "last is operation %s: %s of %s, %s\n", c->last_text,
+                          dr_json_get_string(op, "kind"), dr_str_text(&target),
+                          dr_json_get_flag(op, "interrupted") ? DR_SHOW_INTERRUPTED
+                                                              : dr_json_get_string(op, "status"));
+            c->place = DR_AT_NOTHING;
+        }
+    }
+    return DR_OK;
+}

@@ -1,0 +1,339 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""test_guessing.py BUILD [NAME...]: what a newcomer types works, or gets the right advice. On SQLite."""
+import contextlib
+import json
+import os
+import pathlib
+import pty
+import re
+import select
+import shlex
+import signal
+import sqlite3
+import subprocess
+import sys
+
+import paths  # noqa: F401
+from harness import (DROVER, INPUT, INTERRUPTED, KILLED, NOT_FOUND, PATIENCE_S, REFUSED, SUPPORT, USAGE, run_each,
+                     same, scratch_folder, until)
+from ports import reserve_port
+
+ESCAPE = "\x1b["
+COLOUR = re.compile("\x1b\\[\\d+m")
+PURGE = "sql purge --url sqlite:app.db --table events --allow-scan --where"
+
+
+class Site:
+    def __init__(self, folder):
+        self.folder = pathlib.Path(folder)
+        self.env = {name: value for name, value in os.environ.items() if name != "NO_COLOR"}
+        self.env |= {"DROVER_DATA": f"{folder}/data", "TERM": "xterm"}
+        self.started = []
+        self.sql("CREATE TABLE events (id INTEGER PRIMARY KEY, note TEXT, loose)")
+        self.sql("WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 300)"
+                 " INSERT INTO events SELECT n, 'note ' || n, NULL FROM s")
+
+    def sql(self, statement, *values):
+        with contextlib.closing(sqlite3.connect(self.folder / "app.db", timeout=PATIENCE_S)) as db, db:
+            return db.execute(statement, values).fetchall()
+
+    def rows(self):
+        return self.sql("SELECT count(*) FROM events")[0][0]
+
+    def start(self, line, *words, stdin=subprocess.DEVNULL, out=subprocess.PIPE, **env):
+        self.started.append(subprocess.Popen([DROVER, *shlex.split(line), *words], cwd=self.folder, text=True,
+                                             env=self.env | env, stdin=stdin, stdout=out, stderr=out))
+        return self.started[-1]
+
+    def run(self, line, *words, code=0, **how):
+        process = self.start(line, *words, **how)
+        out, said = process.communicate(timeout=PATIENCE_S)
+        same(process.returncode, code, f"{line} {words}: {said}")
+        return subprocess.CompletedProcess(line, code, out, said)
+
+    def json(self, line, *words):
+        return json.loads(self.run(line, *words, "--json").stdout)
+
+    @contextlib.contextmanager
+    def terminal(self):
+        ours, theirs = pty.openpty()
+        try:
+            yield ours, theirs
+        finally:
+            os.close(ours)
+            os.close(theirs)
+
+    def answer(self, typed, line, code=0):
+        with self.terminal() as (ours, theirs):
+            os.write(ours, f"{typed}\n".encode())
+            return self.run(line, code=code, stdin=theirs).stderr
+
+    def screen(self, line, code=0, **env):
+        with self.terminal() as (ours, theirs):
+            self.run(line, code=code, out=theirs, **env)
+            return read_for(ours, 0.2)
+
+    def serve(self):
+        """From here on, commands go to a daemon."""
+        address = f"127.0.0.1:{reserve_port()}"
+        self.start(f"serve --no-catalog --allow-rows --listen {address}", out=subprocess.DEVNULL)
+        self.env |= {"DROVER_SERVER": f"http://{address}", "DROVER_DATA": f"{self.folder}/client"}
+        self.run("status --server-wait 2m")
+
+    def interrupt(self):
+        self.run(PURGE, "id <= 200", "-y", "--batch-max", "10", code=KILLED, DROVER_FAULT="erase.after@2=kill")
+
+
+@contextlib.contextmanager
+def open_site(name):
+    with scratch_folder() as folder:
+        site = Site(folder)
+        try:
+            yield site
+        finally:
+            for process in site.started:
+                process.kill()
+                process.wait()
+
+
+def read_for(fd, quiet_s):
+    """Reads until nothing has come for that long."""
+    seen = b""
+    while len(seen) < 100000 and select.select([fd], [], [], quiet_s)[0] and (piece := os.read(fd, 65536)):
+        seen += piece
+    return seen.decode()
+
+
+def here_and_at_a_daemon(function):
+    return {function.__name__: function, f"{function.__name__}_at_a_daemon": lambda s: (s.serve(), function(s))}
+
+
+# --- names and advice ---
+
+GUESSES = {
+    "delete --url x": "sql purge", "sql delete --url x": "sql purge", "postgres purge --url x": "sql purge",
+    "redis del": "redis purge", "undo 1": "rollback", "list": "status", "show 1": "status", "cancel 1": "stop",
+    "get jobs": "status", "find x": "archive find", "archive rm 1": "archive expire", "rollbak 1": "rollback",
+    "purge --table t": "sql purge", "purge --url x --where y": "sql purge", "sql purge --tabel t": "--table",
+    "sql purge --batch-size 5": "--batch-max", "sql purge --limit 5": "--max-items", "sql purge -url x": "--url",
+    "sql purge --cascade": "--with-children", "sql purge --column c": "--field", "sql purge -U app": "--url",
+    "redis purge --pattern x": "--match", "s3 purge --pattern x": "--prefix", "mongodb purge --where x": "--filter",
+    "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan"}
+
+
+def a_wrong_guess_gets_advice_and_runs_nothing(s):
+    for guess, advice in GUESSES.items():
+        said = s.run(guess, "--yes", code=USAGE).stderr
+        assert advice in said and said.count("\n") == 1, (guess, said)
+    assert "--url" not in s.run("frobnicate --url x", code=USAGE).stderr
+    assert "--report" not in s.run("sql mask --remove", code=USAGE).stderr
+    assert "hunter2" not in s.run("sql purge -phunter2", code=USAGE).stderr
+    s.run("delete --url sqlite:app.db --table events --where 'id < 9' --yes", code=USAGE)
+    assert s.rows() == 300 and not (s.folder / "data").exists()
+
+
+def all_advice_names_what_exists(s):
+    listed = s.run("help all").stdout
+    manual = s.run("manual").stdout.replace("\\-", "-")
+    for line in (SUPPORT.parents[1] / "src/cli/advice.txt").read_text().splitlines():
+        if line and not line.startswith("#"):
+            _, condition, advice = line.split(" | ")
+            for option in re.findall(r"--[a-z-]+", f"{condition} {advice}"):
+                assert f"\\fB{option}\\fR" in manual, line
+            for command in re.findall(r"drover ([a-z0-9-]+)", advice):
+                assert f"\n  {command} " in listed, line
+
+
+RENAMED = [
+    ("sql purge", "--key", "--order-by"), ("sql mask", "--key", "--order-by"), ("sql purge", "--store", "--url"),
+    ("sql purge", "--limit-per-batch", "--batch-max"), ("sql purge", "--hold-days", "--hold"),
+    ("sql purge", "--dest-table", "--into"), ("sql purge", "--whole-table", "--allow-all"),
+    ("s3 purge", "--whole-collection", "--allow-all"), ("redis purge", "--all-keys", "--allow-all"),
+    ("s3 purge", "--object", "--key"), ("tenant drop", "--tenant-column", "--tenant"),
+    ("mongodb purge", "--tenant-field", "--tenant"), ("tenant drop", "--collection", "--table"),
+    ("qdrant reshard", "--shard-number", "--shards"), ("collection create", "--replication-factor", "--rf"),
+    ("pause", "--reason", "--note"), ("stop", "--now", "--rollback"), ("rollback", "--to", "--to-step"),
+    ("cleanup", "--state", "--history"), ("cleanup", "--groups", "--failed"), ("submit", "--key", "--idempotency-key")]
+
+
+def one_name_is_shown_and_the_old_one_works(s):
+    completion = s.run("completion bash").stdout
+    for command, old, shown in RENAMED:
+        text = s.run(f"help {command}").stdout.partition("options of all commands")[0]
+        offered = re.search(f"' {command} -'\\) REPLY='(.*)'", completion)[1].split()
+        for names in re.findall(r"--[a-z-]+", text), offered:
+            assert shown in names and old not in names, (command, old)
+        value = ["1"] if re.search(f"(?m)^  {shown} [A-Z]", text) else []
+        for name in old, shown:
+            same(s.run(command, name, *value, "--help").stderr, "")
+    assert "archive restore" not in s.run("help all").stdout + completion
+    plans = [s.json(PURGE, "id > 0", "-n", *words.split())["hash"] for words in
+             ("--whole-table --key id --dest sqlite:old.db --dest-table t",
+              "--allow-all --order-by id --dest sqlite:old.db --into t")]
+    same(*plans)
+
+
+# --- short forms and questions ---
+
+def last_is_the_newest_operation_and_is_shown_first(s):
+    s.run("rollback last -y", code=NOT_FOUND)
+    s.run(PURGE, "id <= 10", "-y")
+    s.run(PURGE, "id <= 30", "-y", "-n")
+    s.run(PURGE, "id <= 20", "-y")
+    same(s.json("status last")["id"], 2)
+    same(s.json("archive show last")["operation"], 2)
+    for command in "explain", "report", "steps", "audit", "watch", "tune", "run", "archive verify", "archive list":
+        assert "operation 2" in s.run(f"{command} last").stderr.splitlines()[0], command
+    s.run("cleanup -n --same-database last")
+    assert "operation 2" in s.answer("no", "rollback last", code=REFUSED).splitlines()[0]
+    assert "operation 2" in s.run("rollback last -y --quiet").stderr
+    same(s.rows(), 290)
+
+
+def a_file_named_last_is_still_a_job(s):
+    s.run(PURGE, "id <= 10", "-y")
+    (s.folder / "last").write_text(json.dumps(
+        {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id <= 20"}))
+    same(s.json("run last -y")["id"], 2)
+
+
+def the_table_as_typed_confirms_and_a_few_rows_take_a_yes(s):
+    for wrong in "y", "", "main", "vents":
+        s.answer(wrong, f"{PURGE} 'id <= 200'", code=REFUSED)
+    assert "Type events " in s.answer("events", f"{PURGE} 'id <= 200'")
+    s.answer("main.events", f"{PURGE} 'id <= 210'")
+    for wrong in "", "n":
+        s.answer(wrong, "restore 1 id=7", code=REFUSED)
+    s.answer("y", "restore 1 --table events", code=REFUSED)
+    s.answer("y", "rollback 2", code=REFUSED)
+    same(s.rows(), 90)
+    s.answer("y", "restore 1 id=7")
+    s.answer("events", "rollback 2")
+    same(s.rows(), 101)
+
+
+def colour_is_only_for_a_terminal(s):
+    s.run(PURGE, "id <= 10", "-y")
+    for line, code in ("status", 0), ("status 1", 0), ("status 9", NOT_FOUND):
+        coloured = s.screen(line, code)
+        assert COLOUR.search(coloured), coloured
+        piped = s.run(line, code=code)
+        for plain in (s.screen(line, code, NO_COLOR="1"), s.screen(line, code, TERM="dumb"),
+                      s.screen(f"{line} --json", code), piped.stdout + piped.stderr):
+            assert plain and ESCAPE not in plain, plain
+    same(COLOUR.sub("", s.screen("status 1")), s.screen("status 1", NO_COLOR="1"))
+
+
+# --- COLUMN=VALUE ---
+
+TEXTS = ["it's", '"quoted"', "a=b=", "", "007", "7", "true", "1", "null", '{"lt": 9}', "x' OR 1=1 --", "1.50", "é \\"]
+
+
+def a_value_is_data(s):
+    def found(*words):
+        return sorted(hit["row"]["id"] for hit in s.json("archive find", *words)["found"])
+    for n, text in enumerate(TEXTS, 1):
+        s.sql("UPDATE events SET note = ? WHERE id = ?", text, n)
+    for n, loose in (21, 40), (22, "40"), (23, "040"), (24, 41):
+        s.sql("UPDATE events SET note = NULL, loose = ? WHERE id = ?", loose, n)
+    s.run(PURGE, "id <= 50", "-y")
+    for n, text in enumerate(TEXTS, 1):
+        same(found(f"note={text}"), [n], text)
+    same((found("id=40"), found("loose=40"), found("--filter", "note=a=b=")), ([40], [21, 22], [3]))
+    same((found("id=5", "note=007"), found("id=6", "note=007")), ([5], []))
+    same([row["row"]["id"] for row in s.json("archive show 1 note=7")["rows"]], [6])
+    for wrong in "id=1 id=2", "id>=5", "=5", "id=1 --key 2", "id=1 --filter {}", "id=1 stray":
+        s.run(f"restore 1 -y {wrong}", code=USAGE)
+    s.run("restore 1 -y nosuch=1", code=INPUT)
+    same(s.rows(), 250)
+    for condition in "note=7", "note=", "note=it's", "id=40":
+        s.run("restore 1 -y", condition)
+    same(s.sql("SELECT id FROM events WHERE id <= 50"), [(1,), (4,), (6,), (40,)])
+
+
+def a_folder_with_an_equals_sign_is_still_a_path(s):
+    s.run(PURGE, "id <= 50", "-y")
+    (s.folder / "data/archive").rename(s.folder / "day=1")
+    for words in "--key 7", "id=7":
+        same(len(s.json(f"archive find day=1 --data none {words}")["found"]), 1)
+
+
+# --- what is printed ---
+
+def a_warning_survives_yes_and_quiet(s):
+    s.sql("CREATE TABLE orders (id INTEGER PRIMARY KEY, event int REFERENCES events)")
+    s.sql("INSERT INTO orders VALUES (1, 7)")
+    [warning] = [part["warning"] for part in s.json(PURGE, "id = 7", "-n")["parts"]]
+    for words in [], ["--quiet"], ["--json"]:
+        same(s.run(PURGE, "id = 7", "-y", *words).stderr.count(warning), 1, words)
+
+
+def an_interrupted_operation_is_called_that(s):
+    def check(status):
+        same([s.json("status 1")[key] for key in ("status", "interrupted")], [status, True])
+        same(s.json("health")["checks"]["queue"]["interrupted"], 1)
+        for command in "status", "status 1", "explain 1", "report 1", "archive list", "health":
+            text = s.run(command).stdout
+            assert "interrupted" in text and not re.search("running|queued|leased|wish", text), text
+    s.interrupt()
+    check("running")
+    s.run("tune 1 --rate 2")
+    before = s.rows()
+    run = s.start("run 1")
+    until(lambda: s.rows() < before)
+    assert not s.json("status 1")["interrupted"]
+    run.send_signal(signal.SIGINT)
+    same(run.wait(PATIENCE_S), INTERRUPTED)
+    check("queued")
+    s.run("tune 1 --rate 0")
+    assert not s.json("run 1")["interrupted"]
+    (s.folder / "job.json").write_text(json.dumps(
+        {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id = 300"}))
+    s.run("submit job.json -y")
+    assert not s.json("status 2")["interrupted"], "it has not begun"
+
+
+def watch_prints_nothing_while_nothing_changes(s):
+    s.interrupt()
+    with s.terminal() as (ours, theirs):
+        one = s.start("watch 1", out=theirs)
+        table, line = s.start("watch"), s.start("watch 1")
+        assert table.stdout.readline().startswith("   OP") and "interrupted" in table.stdout.readline()
+        assert "drover run 1" in line.stderr.readline() and "interrupted" in line.stderr.readline()
+        same(select.select([table.stdout, line.stderr], [], [], 6)[0], [])  # longer than the time between two looks
+        one.kill()
+        assert read_for(ours, 0.2).count("\n") == 1
+    s.run("run 1")
+    rest = table.communicate(timeout=PATIENCE_S)[0].splitlines()
+    assert "done" in rest[-1] and not any("STATUS" in row for row in rest), rest
+    same(line.wait(PATIENCE_S), 0)
+
+
+def a_purge_ends_with_its_count_and_its_undo(s):
+    said = s.run(PURGE, "id = 1", "-y").stderr
+    assert "1 row deleted" in said and "drover rollback 1" in said.splitlines()[-1], said
+    said += s.run("report 1").stdout + s.run("status 1").stdout + s.screen(f"{PURGE} 'id <= 9' -y")
+    said += s.run("rollback 1 -n").stdout + s.run("rollback 1 -y").stderr
+    noise = r"NODE|CHUNKS|ERROR|TOTAL|VACUUM|ETA 0|wish|\b0 (put|conf|misf)|conflicts: 0|\b1 (rows|items)"
+    assert not re.search(noise, said), said
+
+
+def a_rollback_is_timed_from_its_own_start(s):
+    s.run(PURGE, "id <= 9", "-y")
+    with contextlib.closing(sqlite3.connect(s.folder / "data/queue.db")) as queue, queue:
+        queue.execute("UPDATE operations SET started_at = started_at - 5 * 3600000")
+    assert "5h" in s.run("report 1").stdout
+    assert "5h" not in s.run("rollback 1 -y").stderr + s.run("report 1").stdout
+
+
+CASES = {function.__name__: function for function in (
+    a_wrong_guess_gets_advice_and_runs_nothing, all_advice_names_what_exists, one_name_is_shown_and_the_old_one_works,
+    a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
+    an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
+    a_rollback_is_timed_from_its_own_start)}
+for both in (last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
+             colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
+             a_purge_ends_with_its_count_and_its_undo):
+    CASES |= here_and_at_a_daemon(both)
+sys.exit(run_each(CASES, open_site))
