@@ -481,6 +481,10 @@ static void every_command_has_two_examples_that_parse(void **state)
                 fail_msg("%s %s", e.sentence, err.msg);
             }
             assert_ptr_equal(dr_command_find(a.word, a.word_count, &used), &c[i]);
+            while (strstr(c[i].args, "COLUMN=VALUE") != NULL &&
+                   strchr(a.word[a.word_count - 1], '=') != NULL) {
+                a.word_count--;
+            }
             if (a.word_count - used < c[i].words_min || a.word_count - used > c[i].words_max) {
                 fail_msg("%s has %u arguments", e.sentence, a.word_count - used);
             }

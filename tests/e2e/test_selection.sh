@@ -19,7 +19,7 @@ done
 expect_json 0 "so has the list" '.[0].selection.table == "t"' -- "$drover" status
 
 expect 0 "a rollback" -- "$drover" rollback 1 --yes
-same "does not look like work that has not begun" "$(grep -c ' 0/' "$out") $(grep -c ' 40/40' "$out")" "0 2"
+same "does not look like work that has not begun" "$(grep -c ' 0/' "$out") $(grep -c ' 40 rows put back' "$out")" "0 1"
 expect_json 0 "the report has the four counts" \
     '[.put_back, .conflicts, .misfits, .damaged, .totals.put_back] == [40, 0, 0, 0, 40]' -- "$drover" report 1
 

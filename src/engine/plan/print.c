@@ -88,7 +88,7 @@ static bool fill_brief_row(void *arg, uint64_t row, struct dr_str *cell)
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out)
 {
     const char *heading = dr_nouns_of(p->request->store_url)->heading;
-    const char *items = p->request->mask != NULL ? "TO MASK" : "TO ERASE";
+    const char *items = p->request->mask != NULL ? "TO MASK" : "TO DELETE";
     const struct dr_column full[] = {{heading, false, 0},      {"STRATEGY", false, 0},
                                      {"EFFICIENCY", false, 0}, {"STEPS", true, 0},
                                      {items, true, 0},         {"OF TOTAL", true, 0}};

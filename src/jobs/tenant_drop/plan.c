@@ -21,10 +21,8 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
         return DR_OK;
     }
     DR_TRY(dr_walk_whole(p, w, err));
-    if (c->has_reference) {
-        dr_plan_warn(p, &w->part,
-                     is_named ? "other collections refer to it, perhaps ones that stay"
-                              : "other collections refer to it: deleted after them");
+    if (c->has_reference && is_named) {
+        dr_plan_warn(p, &w->part, "other collections refer to it, perhaps ones that stay");
     }
     return is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : DR_OK;
 }
