@@ -43,7 +43,7 @@ struct dr_finding {
     bool is_issue; /* else a warning */
     uint64_t count;
     json_t *details;  /* an owned array of the affected things */
-    char advice[256]; /* one line: what to do */
+    char advice[512]; /* one line: what to do */
 };
 struct dr_health_report {
     bool is_healthy;   /* no issues, but possibly warnings */

@@ -11,7 +11,56 @@
 #include "care/health_private.h"
 #include "tables/health/health.h"
 
-enum { DETAILS_SHOWN = 10 };
+enum { DETAILS_SHOWN = 10, OTHERS_NAMED = 3 };
+
+/* The different values of `key` in the details, as keys. Empty if a detail has none, or has a name
+ * that would need quotes in a shell. */
+static json_t *subjects_of(const json_t *details, const char *key)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+    json_t *subjects = json_object();
+    for (size_t i = 0; i < json_array_size(details); i++) {
+        const json_t *one = json_array_get(details, i);
+        const int64_t id = dr_json_get_integer(one, key);
+        DR_AUTO(free)
+        char *name =
+            id > 0 ? dr_asprintf("%" PRId64, id) : dr_asprintf("%s", dr_json_get_string(one, key));
+        if (name[0] == '\0' || name[0] == '-' || name[strspn(name, plain)] != '\0') {
+            (void)json_object_clear(subjects);
+            break;
+        }
+        dr_json_put(&subjects, name, json_true());
+    }
+    return subjects;
+}
+
+/* Replaces `placeholder` in the advice with the first of the subjects, and names some others. */
+static void fill_in(struct dr_finding *f, const char *placeholder, const char *key)
+{
+    DR_AUTO(json) json_t *subjects = subjects_of(f->details, key);
+    DR_AUTO(str) struct dr_str text = {0};
+    void *next = json_object_iter(subjects);
+    const char *rest = f->advice;
+    if (next == NULL || strstr(rest, placeholder) == NULL) {
+        return;
+    }
+    for (const char *at; (at = strstr(rest, placeholder)) != NULL;
+         rest = at + strlen(placeholder)) {
+        dr_str_addf(&text, "%.*s%s", (int)(at - rest), rest, json_object_iter_key(next));
+    }
+    dr_str_add(&text, rest);
+    for (size_t i = 0; i < OTHERS_NAMED && (next = json_object_iter_next(subjects, next)) != NULL;
+         i++) {
+        dr_str_addf(&text, "%s %s %s", i == 0 ? "; do the same for" : ",", key,
+                    json_object_iter_key(next));
+    }
+    if (json_object_size(subjects) > 1 + OTHERS_NAMED) {
+        dr_str_addf(&text, " and %zu more", json_object_size(subjects) - 1 - OTHERS_NAMED);
+    }
+    if (text.len < sizeof f->advice) { /* a command that is cut short could name something else */
+        dr_copy_text(f->advice, sizeof f->advice, dr_str_text(&text));
+    }
+}
 
 enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool is_issue,
                             uint64_t count, json_t *details, const char *advice, struct dr_err *err)
@@ -28,6 +77,8 @@ enum dr_code dr_finding_add(struct dr_health_report *r, const char *type, bool i
     *f = (struct dr_finding){.is_issue = is_issue, .count = count, .details = details};
     dr_copy_text(f->type, sizeof f->type, type);
     dr_copy_text(f->advice, sizeof f->advice, advice);
+    fill_in(f, "OPERATION", "operation");
+    fill_in(f, "POLICY", "policy");
     return DR_OK;
 }
 
@@ -62,9 +113,9 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
     }
     const struct dr_finding found[] = {
         {"unreachable_nodes", false, json_array_size(h.silent), h.silent,
-         "see whether these nodes run; for one that is dead, drover table node down NODE lets "
-         "writes and operations go on without it; after promoting a standby, run drover table node "
-         "failover NODE"},
+         "see whether these nodes run; for one that is dead, drover table node-down NODE lets "
+         "writes and operations go on without it; after promoting a standby, run drover table "
+         "node-failover NODE"},
         {"locked_tables", true, json_array_size(h.locked), h.locked,
          "a stopped operation blocks other changes and may log every write: drover run OPERATION "
          "finishes it, drover rollback OPERATION takes it back"},
@@ -73,10 +124,10 @@ enum dr_code dr_findings_of_tables(struct dr_queue *q, const struct dr_context *
         {"table_mismatch", true, json_array_size(h.missing), h.missing,
          "look at the node first; a table without a lost shard's other copies needs a restore"},
         {"table_mismatch", false, json_array_size(h.fronts), h.fronts,
-         "drover table node up FRONT updates a front, and drover table exec changes a column"},
+         "drover table node-up FRONT updates a front, and drover table exec changes a column"},
         {"non_primary_clusters", true, json_array_size(h.clusters), h.clusters,
          "drover health --recover repairs clusters and wrappers; bring back a node that does not "
-         "answer, or run drover table node down NODE"},
+         "answer, or run drover table node-down NODE"},
         {"under_replicated", false, json_array_size(h.few), h.few,
          "bring the missing nodes back, or rebalance the table without them"},
         {"orphaned_resources", false, r->orphans, h.orphans,
