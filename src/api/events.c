@@ -13,6 +13,7 @@
 #include "engine/queue/watch.h"
 
 enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SEARCH_BYTES = 1024 };
+enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5 };
 
 struct stream {
     struct dr_api *api;
@@ -21,6 +22,9 @@ struct stream {
     char search[SEARCH_BYTES];
     char *event;        /* the last one */
     const char *unsent; /* the rest of `event` or of a heartbeat */
+    uint64_t events;
+    struct dr_op_ids needy; /* those that needed a person at the last recount */
+    json_t *working;        /* for this event, once it is needed: [{id, target, store}] */
 };
 
 /* As a scan has measured it; by items where some are going; otherwise by steps. */
@@ -48,8 +52,72 @@ static bool can_roll_back_again(struct dr_queue *q, const struct dr_op *op)
            dr_queue_can_repeat(q, op->id, &can, &ignored) == DR_OK && can;
 }
 
-static json_t *live_json(struct dr_api *api, const struct dr_op *op)
+/* As in health, a loss that no repetition can make good is not counted. */
+static bool needs_person(const struct dr_op *op)
 {
+    if (op->ended_at != 0) {
+        return dr_op_is_incomplete(op) && op->source_op == 0 && !op->is_archive_expired;
+    }
+    return op->status == DR_O_PLANNED || op->count[DR_S_FAILED] + op->count[DR_S_UNDO_FAILED] > 0 ||
+           (op->status == DR_O_PAUSED && !dr_op_is_paused_by_person(op)) ||
+           op->waiting_cause == DR_CAUSE_DISK_FULL || op->waiting_cause == DR_CAUSE_NO_DAEMON;
+}
+
+/* The first line of an operation's audit says who stored it. */
+static json_t *policy_json(struct dr_queue *q, const struct dr_op *op)
+{
+    static const char prefix[] = "policy ";
+    struct dr_audit first;
+    struct dr_err ignored = {0};
+    uint32_t count = 0;
+    const bool is_policy = dr_queue_audits(q, op->id, 0, &first, 1, &count, &ignored) == DR_OK &&
+                           count == 1 && strncmp(first.by, prefix, sizeof prefix - 1) == 0;
+    return dr_show_text_json(is_policy ? first.by + sizeof prefix - 1 : NULL);
+}
+
+/* A search lists the operations that are under way first. */
+static json_t *read_working(struct dr_queue *q)
+{
+    struct dr_op op;
+    struct dr_op_ids ids;
+    struct dr_err ignored = {0};
+    json_t *list = json_array();
+    const uint32_t count = dr_queue_search(q, "", 0, &ids, &ignored) == DR_OK ? ids.count : 0;
+    for (uint32_t i = 0;
+         i < count && dr_queue_op(q, ids.id[i], &op, &ignored) == DR_OK && op.ended_at == 0; i++) {
+        if (op.count[DR_S_LEASED] > 0 && !op.has_children) {
+            dr_json_push(&list, json_pack("{s:I, s:o, s:o}", "id", (json_int_t)op.id, "target",
+                                          dr_show_text_json(op.target), "store",
+                                          dr_show_text_json(op.store_url)));
+        }
+    }
+    return list;
+}
+
+/* What a queued operation waits for: those that work in its store, or else in any. */
+static json_t *waits_for_json(struct stream *s, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *here = json_array();
+    DR_AUTO(json) json_t *elsewhere = json_array();
+    const bool is_waiting = op->status == DR_O_QUEUED && op->waiting_cause == DR_CAUSE_NONE;
+    if (is_waiting && s->working == NULL) {
+        s->working = read_working(s->api->serve->queue);
+    }
+    for (size_t i = 0; is_waiting && i < json_array_size(s->working); i++) {
+        const json_t *other = json_array_get(s->working, i);
+        json_t **list =
+            strcmp(dr_json_get_string(other, "store"), op->store_url) == 0 ? &here : &elsewhere;
+        if (json_array_size(*list) < WAITS_FOR_MAX && dr_json_get_integer(other, "id") != op->id) {
+            dr_json_push(list, json_pack("{s:O, s:O}", "id", json_object_get(other, "id"), "target",
+                                         json_object_get(other, "target")));
+        }
+    }
+    return json_incref(json_array_size(here) > 0 ? here : elsewhere);
+}
+
+static json_t *live_json(struct stream *s, const struct dr_op *op)
+{
+    struct dr_api *api = s->api;
     uint64_t done = 0;
     uint64_t total = 0;
     struct dr_speed speed = {0};
@@ -66,33 +134,68 @@ static json_t *live_json(struct dr_api *api, const struct dr_op *op)
     dr_json_put(&j, "can_roll_back", json_boolean(dr_show_is_undo_possible(op)));
     dr_json_put(&j, "can_roll_back_again",
                 json_boolean(can_roll_back_again(api->serve->queue, op)));
+    dr_json_put(&j, "needs_person", json_boolean(needs_person(op)));
+    dr_json_put(&j, "policy", policy_json(api->serve->queue, op));
+    dr_json_put(&j, "waits_for", waits_for_json(s, op));
     return j;
 }
 
-static enum dr_code read_list(const struct stream *s, json_t **out, struct dr_err *err)
+static enum dr_code add_ops(struct stream *s, const struct dr_op_ids *ids, json_t **list,
+                            struct dr_err *err)
 {
     struct dr_op op;
-    struct dr_op_ids ids;
-    DR_AUTO(json) json_t *list = json_array();
-    DR_TRY(dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err));
-    for (uint32_t i = 0; i < ids.count; i++) {
-        const enum dr_code rc = dr_queue_op(s->api->serve->queue, ids.id[i], &op, err);
+    for (uint32_t i = 0; i < ids->count; i++) {
+        const enum dr_code rc = dr_queue_op(s->api->serve->queue, ids->id[i], &op, err);
         if (rc != DR_NOT_FOUND) { /* else cleaned up meanwhile */
             DR_TRY(rc);
-            dr_json_push(&list, live_json(s->api, &op));
+            dr_json_push(list, live_json(s, &op));
         }
     }
-    *out = json_pack("{s:O, s:i}", "operations", list, "limit", DR_WATCH_OPS);
     return DR_OK;
 }
 
-static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err *err)
+static enum dr_code take_if_needy(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    struct dr_op_ids *ids = arg;
+    if (ids->count < DR_WATCH_OPS && needs_person(op)) {
+        ids->id[ids->count++] = op->id;
+    }
+    return DR_OK;
+}
+
+/* A blocked rollback may be older than a whole page of operations. Finding it reads all that are
+ * not settled, so that is not done for every event. */
+static enum dr_code add_needy(struct stream *s, json_t **list, struct dr_err *err)
+{
+    if (s->events++ % RECOUNT_EVENTS == 0) {
+        s->needy.count = 0;
+        DR_TRY(dr_each_unsettled_op(s->api->serve->queue, take_if_needy, &s->needy, err));
+    }
+    return add_ops(s, &s->needy, list, err);
+}
+
+static enum dr_code read_list(struct stream *s, json_t **out, struct dr_err *err)
+{
+    struct dr_op_ids ids;
+    DR_AUTO(json) json_t *list = json_array();
+    DR_AUTO(json) json_t *needy = json_array();
+    DR_TRY(dr_queue_search(s->api->serve->queue, s->search, s->offset, &ids, err));
+    DR_TRY(add_ops(s, &ids, &list, err));
+    if (s->search[0] == '\0' && s->offset == 0 && ids.count == DR_WATCH_OPS) {
+        DR_TRY(add_needy(s, &needy, err));
+    }
+    *out =
+        json_pack("{s:O, s:O, s:i}", "operations", list, "attention", needy, "limit", DR_WATCH_OPS);
+    return DR_OK;
+}
+
+static enum dr_code read_one(struct stream *s, json_t **out, struct dr_err *err)
 {
     struct dr_op op;
     DR_TRY(dr_queue_op(s->api->serve->queue, s->op_id, &op, err));
     /* The charts of an ended operation stop where it ended. */
     const dr_mono_ms until = dr_mono_now() - (op.ended_at != 0 ? dr_wall_now() - op.ended_at : 0);
-    *out = json_pack("{s:o, s:o}", "operation", live_json(s->api, &op), "timeline",
+    *out = json_pack("{s:o, s:o}", "operation", live_json(s, &op), "timeline",
                      dr_timeline_json(s->api->timeline, until, op.id));
     return DR_OK;
 }
@@ -100,6 +203,8 @@ static enum dr_code read_one(const struct stream *s, json_t **out, struct dr_err
 static enum dr_code next_event(struct stream *s, struct dr_err *err)
 {
     DR_AUTO(json) json_t *state = NULL;
+    json_decref(s->working);
+    s->working = NULL;
     DR_TRY(s->op_id != 0 ? read_one(s, &state, err) : read_list(s, &state, err));
     char *text = state != NULL ? json_dumps(state, JSON_COMPACT | JSON_REAL_PRECISION(4)) : NULL;
     if (text == NULL) {
@@ -139,6 +244,7 @@ static void destroy_stream(void *arg)
     DR_AUTO(free) struct stream *s = arg;
     (void)atomic_fetch_sub(&s->api->streams, 1);
     dr_free(s->event);
+    json_decref(s->working);
 }
 
 static enum dr_code read_query(const struct dr_call *c, struct stream *s, struct dr_err *err)

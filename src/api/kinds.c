@@ -27,6 +27,8 @@ static json_t *command_json(const struct dr_form *form)
                       o->key, "type", type_names[o->type], "required", o->is_required, "repeatable",
                       o->is_many, "help", o->help, "placeholder", o->value, "cli_only",
                       dr_access_is_cli_only(o), "common", dr_option_rank_of(o) == DR_OPTION_COMMON);
+        dr_json_put(&one, "label", json_string(dr_option_shown(o)));
+        dr_json_put(&one, "listed", json_boolean(dr_option_is_listed(o)));
         dr_json_push(&options, one);
     }
     return json_pack("{s:s, s:s, s:s?, s:o}", "name", form->command, "help", form->help, "name_key",

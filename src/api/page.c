@@ -19,6 +19,7 @@
 #include <text/api/page/index.html.h>
 #include <text/api/page/job.js.h>
 #include <text/api/page/list.js.h>
+#include <text/api/page/names.js.h>
 #include <text/api/page/operation.js.h>
 #include <text/api/page/outcome.js.h>
 #include <text/api/page/plan.js.h>
@@ -52,6 +53,7 @@ static const struct {
     {"/page/health.js", SCRIPT, health_js},
     {"/page/job.js", SCRIPT, job_js},
     {"/page/list.js", SCRIPT, list_js},
+    {"/page/names.js", SCRIPT, names_js},
     {"/page/operation.js", SCRIPT, operation_js},
     {"/page/outcome.js", SCRIPT, outcome_js},
     {"/page/plan.js", SCRIPT, plan_js},

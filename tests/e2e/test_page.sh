@@ -6,4 +6,5 @@ here=$(cd "$(dirname "$0")" && pwd)
 (cd "$here/page" && npm ci --loglevel=error --ignore-scripts --no-audit --no-fund --prefer-offline)
 node "$here/page/archive.js" "$@"
 node "$here/page/policies.js" "$@"
+node "$here/page/overview.js" "$@"
 exec node "$here/page/journeys.js" "$@"

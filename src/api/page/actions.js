@@ -2,11 +2,12 @@
 // The buttons that steer an operation, and their questions.
 import {get, may, post} from './api.js';
 import {VERBATIM, button, dialog, field, h} from './dom.js';
-import {count, wordsOf} from './format.js';
+import {countedItems} from './format.js';
+import {storeAddress} from './names.js';
 import {planSentence, scopeFacts} from './plan.js';
 
 const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
-const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${op.store})` : op.store));
+const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${storeAddress(op.store)})` : op.store));
 const reasonInput = () => h('input', {maxlength: 200});
 
 /** As on the command line: typing the name makes the operator read it. */
@@ -26,7 +27,7 @@ export async function approve(op) {
 async function rollBack(op) {
   const {plan} = await get(`operations/${op.id}/plan`).catch(() => ({})); // must not prevent a rollback
   const share = op.can_roll_back_again ? 'what is missing of the ' : '';
-  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${count(op.items.done)} ${wordsOf(op).items}`;
+  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
   const reason = reasonInput();
   const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Reason (optional)', reason)];
   askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));

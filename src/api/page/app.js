@@ -6,7 +6,7 @@ import {collectionsView, tablesView} from './catalog.js';
 import {daemonsView} from './daemons.js';
 import {button, errorNote, field, form, h, render} from './dom.js';
 import {erasuresView} from './erasures.js';
-import {title} from './format.js';
+import {title, who} from './format.js';
 import {healthView} from './health.js';
 import {jobView} from './job.js';
 import {listView} from './list.js';
@@ -25,7 +25,8 @@ const VIEWS = new Map([
   ['health', healthView],
   ['new', jobView],
 ]);
-const MENU = ['policies', 'erasures', 'operations', 'tables', 'collections', 'daemons', 'health'];
+const MENU = ['policies', 'erasures', 'operations', 'health', 'daemons', 'tables', 'collections'];
+const unused = new Set(['tables', 'collections']);
 
 const main = document.querySelector('main');
 let visit;
@@ -34,6 +35,17 @@ async function firstView() {
   const {file, policies} = await get('policies').catch(() => ({}));
   return policies?.length > 0 || file?.error ? 'policies' : 'operations';
 }
+
+function showMenu(view) {
+  const isShown = item => item === view || (item === 'daemons' ? session.shared : !unused.has(item));
+  render(document.querySelector('nav'),
+    MENU.filter(isShown).map(item => h('a', {href: `#/${item}`, 'aria-current': item === view && 'page'}, title(item))));
+}
+
+// A catalog that does not answer may well have entries.
+const findUsed = () => Promise.all([...session.catalog ? unused : []].map(async item => {
+  if (await get(item).then(({result}) => result[item].length > 0, () => true)) unused.delete(item);
+}));
 
 async function navigate() {
   visit?.abort();
@@ -47,8 +59,8 @@ async function navigate() {
   document.querySelectorAll('dialog').forEach(dialog => dialog.close());
   document.title = `${title(view)} · drover`;
   showConnection('');
-  render(document.querySelector('nav'),
-    MENU.filter(item => item !== 'daemons' || session.shared).map(item => h('a', {href: `#/${item}`, 'aria-current': item === view && 'page'}, title(item))));
+  showMenu(view);
+  findUsed().then(() => signal.aborted || showMenu(view));
   const content = h('div');
   main.replaceChildren(content);
   main.focus({preventScroll: true});
@@ -62,7 +74,7 @@ async function navigate() {
 async function start() {
   await signIn();
   render(document.querySelector('#session'),
-    h('small', `${session.name.replace('api:', '')} · ${session.role}${session.rows ? '+rows' : ''}`),
+    h('small', `${who(session.name)} · ${session.role}${session.rows ? '+rows' : ''}`),
     sessionStorage.token && button('Sign out', signOut));
   addEventListener('hashchange', navigate);
   await navigate();

@@ -2,10 +2,11 @@
 // The archive of one operation: its tables, rows in pages, search, download and restore. Keys and
 // filters are users' data, so they stay out of the address and the browser's history.
 import {get, may, postText, session} from './api.js';
-import {VERBATIM, button, card, field, form, h} from './dom.js';
+import {VERBATIM, button, card, field, form, h, render} from './dom.js';
 import {askForDownload} from './download.js';
 import {badge, count, counted, when} from './format.js';
 import {jobForm} from './job.js';
+import {erasureNotes, nameOf} from './names.js';
 import {operationHeading} from './operation.js';
 import {isRestore} from './outcome.js';
 import {gapNotes, rowGrid} from './rows.js';
@@ -178,5 +179,11 @@ export async function archiveView({name, query}) {
   const content = h('div', h('p.empty', 'Reading the archive…'));
   document.title = `Archive of ${op.target} · drover`;
   archiveOf(op, query).then(parts => content.replaceChildren(h('div', parts)));
-  return [operationHeading(op, 'Archive'), content];
+  const heading = h('div');
+  const notes = erasureNotes(showHeading);
+  function showHeading() {
+    render(heading, operationHeading(op, nameOf(op, notes), 'Archive'));
+  }
+  showHeading();
+  return [heading, content];
 }

@@ -3,10 +3,11 @@
 import {get, poll} from './api.js';
 import {h, table} from './dom.js';
 import {badge, counted, duration, when} from './format.js';
+import {operationLink} from './names.js';
 
 const REFRESH_MS = 2000;
 
-const owned = ids => (ids.length === 0 ? '–' : h('div', ids.map(id => [h('a', {href: `#/operations/${id}`}, `#${id}`), ' '])));
+const owned = ids => (ids.length === 0 ? '–' : h('div', ids.map(id => [operationLink(id), ' '])));
 
 const row = daemon => [
   h('div', h('strong', daemon.host), ' ', h('small', `${daemon.role}, pid ${daemon.pid}`)),

@@ -26,7 +26,7 @@ function patch(old, fresh) {
   } else if (old instanceof Text) {
     if (old.data !== fresh.data) old.data = fresh.data;
   } else {
-    for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+    for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name) && name !== 'open') old.removeAttribute(name);
     for (const name of fresh.getAttributeNames()) {
       if (old.getAttribute(name) !== fresh.getAttribute(name)) old.setAttribute(name, fresh.getAttribute(name));
     }
@@ -35,7 +35,7 @@ function patch(old, fresh) {
   }
 }
 
-/** Changes only what differs, so focus and selection survive. An element with another data-key is replaced. */
+/** Changes only what differs, so focus, selection and open details survive. An element with another data-key is replaced. */
 export function render(parent, ...children) {
   const old = [...parent.childNodes];
   const fresh = present(children);
@@ -48,6 +48,10 @@ export const figure = (name, value, detail) => h('div', h('small', name), h('str
 export const errorNote = error => h('p.note.bad', {role: 'alert'}, error.message);
 export const field = (name, input, help) => h('label.field', h('span', name), input, help && h('small', help));
 export const facts = pairs => h('dl.facts', present(pairs.map(pair => pair?.[1] && [h('dt', pair[0]), h('dd', pair[1])])));
+
+/** The first `shown` of a list, and the others behind a click. `view` gives the content for a part of the list. */
+export const folded = (list, shown, view) =>
+  [view(list.slice(0, shown)), list.length > shown && h('details', h('summary', `${list.length - shown} more`), view(list.slice(shown)))];
 
 export const table = (heads, rows) => h('table.stacked',
   h('thead', h('tr', heads.map(head => h('th', head)))),

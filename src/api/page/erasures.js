@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // The requests to erase people, with their due dates. The daemon knows no identities to show.
 import {get, poll} from './api.js';
-import {button, h, table} from './dom.js';
+import {button, h, render, table} from './dom.js';
 import {badge, count, duration, when} from './format.js';
+import {erasureNotes, joined, operationLink} from './names.js';
 import {saveCertificate} from './operation.js';
 
 const REFRESH_MS = 3000;
@@ -14,9 +15,11 @@ function due({state, due_at: at, done_at: done, overdue}) {
   return h('div', when(at), done > at && h('small.warn', 'answered late'));
 }
 
-const row = erasure => [
-  h('div.name', h('a', {href: `#/operations/${erasure.operation}`}, `#${erasure.operation}`),
-    h('small', erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`)),
+const needsPerson = ({state, status, overdue}) => overdue || status === 'rollback blocked' || (state === 'open' && !['queued', 'running'].includes(status));
+
+const row = (erasure, note) => [
+  h('div.name', operationLink(erasure.operation, note ? h('bdi', note) : undefined),
+    h('small', joined([note && `#${erasure.operation}`, erasure.people === 1 ? '1 person' : `${count(erasure.people)} people`]))),
   h('div', badge(erasure.state === 'open' ? erasure.status ?? 'open' : erasure.state), erasure.state === 'done' && erasure.waits_because && h('small', erasure.waits_because)),
   when(erasure.received_at),
   due(erasure),
@@ -27,15 +30,22 @@ const row = erasure => [
 export function erasuresView({query, signal}) {
   const view = h('div');
   const before = query.get('before');
-  poll(view, REFRESH_MS, signal, async () => {
-    const {erasures, open, overdue} = await get(`erasures?${new URLSearchParams({limit: PAGE_ROWS, ...before && {before}})}`);
+  const notes = erasureNotes(() => render(view, content()));
+  let answer;
+  function content() {
+    const {erasures, open, overdue} = answer;
+    const rows = erasures.toSorted((a, b) => needsPerson(b) - needsPerson(a)).map(each => row(each, notes(each.operation, each.status)));
     return [
       h('div.heading', h('div', h('h1', 'Erasure requests ', overdue > 0 && badge('failed', `${count(overdue)} overdue`)), h('small', `${count(open)} open`))),
       erasures.length === 0
         ? h('p.card.empty', 'No requests yet. They come from drover subject erase, or from an application.')
-        : h('section.card', table(['Request', 'State', 'Received', 'Due', 'Final', ''], erasures.map(row))),
+        : h('section.card', table(['Request', 'State', 'Received', 'Due', 'Final', ''], rows)),
       erasures.length === PAGE_ROWS && h('div.buttons', h('a.button', {href: `#/erasures?before=${erasures.at(-1).operation}`}, 'Older')),
     ];
+  }
+  poll(view, REFRESH_MS, signal, async () => {
+    answer = await get(`erasures?${new URLSearchParams({limit: PAGE_ROWS, ...before && {before}})}`);
+    return content();
   });
   return view;
 }

@@ -2,16 +2,57 @@
 // How numbers, times, states and progress are shown.
 import {session} from './api.js';
 import {h} from './dom.js';
+import {joined, operationLink} from './names.js';
 
 export const count = new Intl.NumberFormat('en', {maximumFractionDigits: 0}).format;
 export const counted = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 export const rough = new Intl.NumberFormat('en', {notation: 'compact', maximumSignificantDigits: 3}).format;
-const clock = new Intl.DateTimeFormat('en-GB', {dateStyle: 'medium', timeStyle: 'short'});
-export const when = time => time && clock.format(new Date(time));
+export const who = name => name?.replace(/^api:/, '');
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 export const title = key => capital(key.replace(/[_-]/g, ' '));
 export const wordsOf = ({kind}) =>
   session.kinds.find(({name}) => name === kind)?.words ?? {does: 'changes', done: 'done', items: 'items'};
+const itemsWord = (n, op) => (n === 1 ? wordsOf(op).items.replace(/s$/, '') : wordsOf(op).items);
+export const countedItems = (n, op) => `${count(n)} ${itemsWord(n, op)}`;
+
+const CLOCK = {day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit'};
+const localClock = new Intl.DateTimeFormat('en-GB', {...CLOCK, timeZoneName: 'short'});
+
+/** A time with its zone: a policy's `zone` if the browser knows that one, or else the browser's. */
+export function when(time, zone) {
+  if (!time) return undefined;
+  try {
+    if (zone) return `${new Date(time).toLocaleString('en-GB', {...CLOCK, timeZone: zone})} ${zone}`;
+  } catch {
+    // The daemon also takes zones such as CET-1CEST.
+  }
+  return localClock.format(new Date(time));
+}
+
+const LISTED_MAX = 20;
+const OPERATORS = new Map(Object.entries({eq: '=', ne: '≠', lt: '<', le: '≤', lte: '≤', gt: '>', ge: '≥', gte: '≥'}));
+const operatorOf = key => OPERATORS.get(key.replace(/^\$/, ''));
+const isNested = value => value !== null && typeof value === 'object';
+
+// Quotes keep "7" apart from 7, and "a, b" from a list.
+function innerWords(value) {
+  if (isNested(value)) return `(${inWords(value)})`;
+  return typeof value === 'string' && /^(?!(null|true|false|[\d.]+)$)[\w.@*]+$/.test(value) ? value : JSON.stringify(value);
+}
+
+function memberWords([key, value]) {
+  if (!isNested(value)) return `${operatorOf(key) ?? `${key} =`} ${innerWords(value)}`;
+  const members = Object.entries(value);
+  const isComparison = members.length > 0 && members.every(([name]) => operatorOf(name));
+  return isComparison ? members.map(member => `${key} ${memberWords(member)}`).join(', ') : `${key} ${innerWords(value)}`;
+}
+
+/** A selection or a key for reading: {"status": "closed", "id": {"lt": 9}} is status = closed, id < 9. */
+export function inWords(value) {
+  if (!isNested(value)) return String(value);
+  const parts = Array.isArray(value) ? value.map(innerWords) : Object.entries(value).map(memberWords);
+  return parts.slice(0, LISTED_MAX).join(', ') + (parts.length > LISTED_MAX ? ` and ${count(parts.length - LISTED_MAX)} more` : '');
+}
 
 export function duration(seconds) {
   const minutes = Math.round(seconds / 60);
@@ -24,38 +65,41 @@ export function duration(seconds) {
 const TONES = {
   good: ['done', 'processed', 'healthy', 'ok', 'active', 'ready', 'nothing_due', 'final'],
   busy: ['running', 'queued', 'leased', 'planning'],
-  warn: ['planned', 'pausing', 'paused', 'stopping', 'waiting', 'unknown', 'warning', 'conflict', 'given up'],
+  warn: ['planned', 'pausing', 'paused', 'stopping', 'interrupted', 'waiting', 'unknown', 'warning', 'conflict', 'given up'],
   bad: ['blocked', 'rollback blocked', 'failed', 'undo_failed', 'unhealthy', 'issue', 'dead', 'misfit', 'damaged', 'suspended'],
   undo: ['rolling back', 'rolled back', 'rolled_back', 'undoing', 'undone'],
 };
 export const toneOf = state => Object.keys(TONES).find(tone => TONES[tone].includes(state.toLowerCase())) ?? 'plain';
 export const badge = (state, text = title(state)) => h(`span.badge.${toneOf(state)}`, text);
 
+export const stateOf = op => (op.interrupted ? 'interrupted' : op.status);
 export const quarantined = op => op.steps.failed + op.steps.undo_failed;
 
 /** 100 only at the end, so that nobody reads "100%" while rows are left. */
-export function percent({status, progress: {total}, progress_percentage: known, steps}) {
+export function percent({status, ended_at: ended, items, progress: {total}, progress_percentage: known, steps}) {
   if (status === 'done' || status === 'rolled back') return 100;
+  if (status === 'rollback blocked' && ended && total) return Math.min(99, Math.floor(100 * items.undone / total));
   return total || known ? known : Math.min(99, Math.floor(100 * steps.processed / steps.total) || 0);
 }
 
-export const progressBar = op => h(`progress.${toneOf(op.status)}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});
+export const progressBar = op => h(`progress.${toneOf(stateOf(op))}`, {max: 100, value: percent(op), 'aria-label': 'Progress'});
 
 export function amount(op) {
   const isUndo = op.wish === 'rollback';
   const {total} = op.progress;
   const done = isUndo && !op.atomic ? op.items.undone : op.progress.done;
-  const words = wordsOf(op);
   const part = total && total !== done ? `${count(done)} of ${count(total)}` : count(done);
   if (op.atomic && (isUndo || !op.items.estimated)) return `${part} steps ${isUndo ? 'undone' : 'done'}`;
-  return `${part} ${words.items} ${isUndo ? 'put back' : words.done}`;
+  return `${part} ${itemsWord(total || done, op)} ${isUndo ? 'put back' : wordsOf(op).done}`;
 }
 
 export function waitingReason(op) {
-  if (op.ended_at) return '';
+  if (op.ended_at) return op.needs_person ? 'Not everything is back' : '';
   if (quarantined(op)) return `Steps in quarantine: ${count(quarantined(op))}`;
   if (!op.approved) return 'Waiting for approval';
-  if (op.wish === 'pause') return `Paused by ${op.wish_by}${op.reason && `: ${op.reason}`}`;
+  if (op.wish === 'pause') return `Paused by ${who(op.wish_by)}${op.reason && `: ${op.reason}`}`;
   if (op.waiting) return `Waiting: ${op.waiting}`;
-  return op.status === 'queued' ? 'Waiting for a free worker or node' : '';
+  if (op.interrupted) return 'No process is working on it';
+  if (op.waits_for.length > 0) return ['Waiting for ', joined(op.waits_for.map(({id, target}) => operationLink(id, `#${id} ${target}`)), ', ')];
+  return op.status === 'queued' ? 'Waiting for its turn' : '';
 }

@@ -2,20 +2,25 @@
 // Health findings, each with the action that ends it.
 import {askForName, retryButton} from './actions.js';
 import {get, may, poll, post} from './api.js';
-import {button, card, dialog, facts, h, table} from './dom.js';
+import {button, card, dialog, facts, folded, h, table} from './dom.js';
 import {badge, count, duration, title, when} from './format.js';
+import {operationLink, policyLink, storeName} from './names.js';
 
 const REFRESH_MS = 30000; // each check asks all nodes
+const DETAILS_SHOWN = 5;
+const TIME = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 const LEADING_KEYS = ['operation', 'target', 'table', 'node'];
 const RETRIED = ['failed_operations', 'rollback_failures', 'quarantine'];
 
 /** Findings and results differ by type, so they are shown by their shape. */
 function show(value, key = '') {
   if (value == null) return '';
-  if (key === 'operation' && Number.isInteger(value)) return h('a', {href: `#/operations/${value}`}, `#${value}`);
+  if (key === 'operation' && Number.isInteger(value)) return operationLink(value);
+  if (key === 'policy') return policyLink(value);
   if (key.endsWith('_ms')) return duration(value / 1000);
   if (Array.isArray(value)) return value.length > 0 ? value.map(item => h('div', show(item))) : 'none';
-  if (typeof value !== 'object') return String(value);
+  if (typeof value === 'boolean') return value ? 'yes' : 'no';
+  if (typeof value !== 'object') return TIME.test(value) ? when(value) : ['store', 'node', 'url'].includes(key) ? storeName(String(value)) : String(value);
   return facts(Object.entries(value).map(([name, member]) => [title(name), show(member, name)]));
 }
 
@@ -23,8 +28,8 @@ function detailTable({type, details}, refresh) {
   const keys = [...new Set([...LEADING_KEYS, ...details.flatMap(Object.keys)])]
     .filter(key => key !== 'group' && details.some(detail => (detail[key] ?? '') !== ''));
   const action = ({operation: id}) => RETRIED.includes(type) && id && retryButton({id}, refresh);
-  return table([...keys.map(key => title(key.replace(/_ms$/, ''))), ''],
-    details.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)]));
+  return folded(details, DETAILS_SHOWN, some => table([...keys.map(key => title(key.replace(/_(ms|at)$/, ''))), ''],
+    some.map(detail => [...keys.map(key => show(detail[key], key)), action(detail)])));
 }
 
 function findingCard(finding, level, refresh) {
@@ -73,7 +78,8 @@ export function healthView({signal}) {
           may('admin') && button('Clean up', () => cleanUp(refresh)))),
       report.issues.map(finding => findingCard(finding, 'issue', refresh)),
       report.warnings.map(finding => findingCard(finding, 'warning', refresh)),
-      card('Checks', h('div.checks', checks.map(([name, {status}]) => h('div', title(name), badge(status))))),
+      h('details.card', h('summary', `All ${checks.length} checks`),
+        h('div.checks', checks.map(([name, {status}]) => h('div', title(name), badge(status))))),
     ];
   });
   return view;

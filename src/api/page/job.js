@@ -9,6 +9,10 @@ import {sampleView} from './rows.js';
 
 const SAMPLE_ROWS = 10;
 const NAMES_SHOWN = 5;
+// By the first word of a kind's name. All other kinds are under ''.
+const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ['mongodb', 'MongoDB'], ['redis', 'Redis'], ['qdrant', 'Qdrant'],
+  ['s3', 'S3'], ['table', 'Sharded tables']]);
+const EVERYDAY = ['purge', 'mask', 'erase', 'restore'];
 
 function inputFor({name, type, repeatable, required, placeholder}) {
   const list = placeholder === 'URL' && 'stores';
@@ -24,15 +28,15 @@ function valueOf({type, repeatable, input}) {
   return input.value !== '' && (repeatable ? input.value.replace(/\n+$/, '').split('\n') : input.value);
 }
 
-function optionField({name, help, repeatable, required, input}) {
+function optionField({name, label, help, repeatable, required, input}) {
   const names = input.hasAttribute('list') && session.stores.slice(0, NAMES_SHOWN).map(store => store.name).join(', ');
   const hint = repeatable ? `${help.replace(/; (repeat it|may be repeated).*/, '')}; one per line` : [help, names && `; or a name: ${names}`];
   if (name === 'where') return field('Where *', input, [hint, '; needed unless an age or a list chooses them']);
-  return field([title(name), required && ' *'], input, hint);
+  return field([title(label), required && ' *'], input, hint);
 }
 
 function optionsEditor({name: kind, command}) {
-  const options = command.options.filter(option => !option.cli_only).map(option => ({...option, input: inputFor(option)}));
+  const options = command.options.filter(option => option.listed && !option.cli_only).map(option => ({...option, input: inputFor(option)}));
   const name = command.name_key ? inputFor({name: command.name_key, required: true}) : undefined;
   const isTuning = option => option.key?.startsWith('tuning.');
   const fields = test => options.filter(test).map(optionField);
@@ -96,6 +100,13 @@ export function jobForm(editor) {
   return [h('section.card', element), preview];
 }
 
+function groupOf({name}) {
+  const [store] = name.split('.');
+  return GROUPS.has(store) ? store : '';
+}
+
+const rankOf = ({name}) => [...EVERYDAY, name.split('.')[1]].indexOf(name.split('.')[1]);
+
 export function jobView({name}) {
   const choices = [...session.kinds.filter(kind => kind.command), {name: 'job file', summary: 'paste a job as JSON'}];
   const chosen = choices.find(kind => kind.name === name);
@@ -106,7 +117,11 @@ export function jobView({name}) {
       jobForm(chosen.command ? optionsEditor(chosen) : fileEditor()),
     ];
   }
-  const link = kind => h('a.card', {href: `#/new/${encodeURIComponent(kind.name)}`},
+  const link = kind => h('a', {href: `#/new/${encodeURIComponent(kind.name)}`},
     h('strong', label(kind)), h('small', capital(kind.summary)));
-  return [h('div.heading', h('h1', 'New job')), h('div.choices', choices.map(link))];
+  const grouped = Map.groupBy(choices.toSorted((a, b) => rankOf(a) - rankOf(b)), groupOf);
+  const group = ([key, heading]) => grouped.has(key) && (key === 'table'
+    ? h('details.card', h('summary', heading), grouped.get(key).map(link))
+    : card(heading, grouped.get(key).map(link)));
+  return [h('div.heading', h('h1', 'New job')), h('div.choices', [...GROUPS].map(group))];
 }

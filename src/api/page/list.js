@@ -3,8 +3,9 @@
 import {mainButton} from './actions.js';
 import {may, watch} from './api.js';
 import {VERBATIM, h, render} from './dom.js';
-import {amount, badge, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
+import {amount, badge, duration, percent, progressBar, rough, stateOf, toneOf, waitingReason, when, wordsOf} from './format.js';
 import {healthLink} from './health.js';
+import {contextOf, erasureNotes, nameOf, operationLink} from './names.js';
 
 function pace(op) {
   const {rate, eta_s: eta} = op.progress;
@@ -12,28 +13,44 @@ function pace(op) {
   return [eta > 0 && h('strong', `${duration(eta)} left`), rate > 0 && h('small', `${rough(rate)} ${wordsOf(op).items}/s`)];
 }
 
-const row = op => h('li.operation', {'data-key': op.id},
-  h('div.name', h('a', {href: `#/operations/${op.id}`}, op.target), h('small', `#${op.id} · ${op.kind}${op.parent ? ` · part of #${op.parent}` : ''}`)),
-  h('div.state', badge(op.status)),
+const row = (op, name) => h('li.operation', {'data-key': op.id},
+  h('div.name', operationLink(op.id, h('bdi', name)), contextOf(op, name)),
+  h('div.state', badge(stateOf(op))),
   h('div.bar', progressBar(op), h('small', `${percent(op)}% · ${amount(op)}`),
-    h(`small.${toneOf(op.status)}`, waitingReason(op))),
+    h(`small.${toneOf(stateOf(op))}`, waitingReason(op))),
   h('div.pace', pace(op)),
   h('div.action', !op.ended_at && mainButton(op)));
 
-const group = (name, operations) => operations.length > 0 && [h('h2', name), h('ul.card', operations.map(row))];
+const needsPerson = op => op.needs_person || op.interrupted;
+
+function groups({operations, attention}, notes) {
+  const older = attention.filter(op => needsPerson(op) && !operations.some(({id}) => id === op.id));
+  const placeOf = op => (needsPerson(op) ? 'attention' : op.ended_at ? 'ended' : 'open');
+  const placed = Map.groupBy([...operations, ...older], placeOf);
+  return Object.entries({attention: 'Needs attention', open: 'Open', ended: 'Ended'}).map(([place, name]) => placed.has(place) &&
+    h('section', {'data-key': place}, h('h2', name), h('ul.card', placed.get(place).map(op => row(op, nameOf(op, notes))))));
+}
 
 export function listView({query, signal}) {
   const search = query.get('search') ?? '';
   const offset = Number(query.get('offset'));
   const pageLink = (label, to) => h('a.button', {href: `#/operations?${new URLSearchParams({search, offset: to})}`}, label);
   const list = h('div');
-  watch({search, offset}, signal, ({operations, limit}) => render(list,
-    group('Open', operations.filter(op => !op.ended_at)),
-    group('Ended', operations.filter(op => op.ended_at)),
-    operations.length === 0 && h('p.card.empty', search || offset ? 'No operation found.' : 'No operations yet.'),
-    h('div.buttons',
-      offset > 0 && pageLink('Previous', Math.max(0, offset - limit)),
-      operations.length === limit && pageLink('Next', offset + limit))));
+  const notes = erasureNotes(draw);
+  let state;
+  function draw() {
+    const {operations, limit} = state;
+    render(list,
+      groups(state, notes),
+      operations.length === 0 && h('p.card.empty', search || offset ? 'No operation found.' : 'No operations yet.'),
+      h('div.buttons',
+        offset > 0 && pageLink('Previous', Math.max(0, offset - limit)),
+        operations.length === limit && pageLink('Next', offset + limit)));
+  }
+  watch({search, offset}, signal, fresh => {
+    state = fresh;
+    draw();
+  });
 
   const input = h('input', {...VERBATIM, type: 'search', value: search, maxlength: 80, 'aria-label': 'Search',
     placeholder: 'Target, kind or #id'});

@@ -4,12 +4,14 @@ import {allButtons} from './actions.js';
 import {get, poll, request, watch} from './api.js';
 import {lineChart} from './charts.js';
 import {button, card, dialog, facts, figure, h, render, saveBlob, table} from './dom.js';
-import {amount, badge, count, duration, percent, progressBar, rough, toneOf, waitingReason, when, wordsOf} from './format.js';
+import {amount, badge, count, countedItems, duration, percent, progressBar, rough, stateOf, toneOf, waitingReason, when, who, wordsOf} from './format.js';
+import {contextOf, erasureNotes, nameOf, operationLink, storeName} from './names.js';
 import {notRestored, notRestoredCard, rollbackCounts, selectionCard} from './outcome.js';
 import {planView} from './plan.js';
 import {quarantinePanel, stepPanels} from './steps.js';
 
 const RANGES = ['5 min', '3 h', '3 days'];
+const REQUESTS = {hold: 'Planned', run: 'Started', pause: 'Paused', stop: 'Stopped', rollback: 'Rollback requested'};
 const CHILDREN_MS = 2000;
 const CHILDREN_SHOWN = 100;
 
@@ -24,30 +26,29 @@ async function explain(op) {
   dialog('What it is doing', explanation.map(line => h('p', line)));
 }
 
-export function operationHeading(op, current, buttons) {
-  const tab = (name, path) => h('a', {href: `#/operations/${op.id}${path}`, 'aria-current': name === current && 'page'}, name);
+export function operationHeading(op, name, current, buttons) {
+  const tab = (label, path) => h('a', {href: `#/operations/${op.id}${path}`, 'aria-current': label === current && 'page'}, label);
   return [
     h('div.heading',
-      h('div', h('h1', op.target, ' ', badge(op.status)), h('small', `#${op.id} · ${op.kind}`, !op.store.endsWith(':') && ` · ${op.store}`,
-        op.parent && [' · part of ', h('a', {href: `#/operations/${op.parent}`}, `#${op.parent}`)])),
+      h('div', h('h1', h('bdi', name), ' ', badge(stateOf(op))), contextOf(op, name)),
       buttons && h('div.buttons', buttons)),
     h('nav.parts', {'aria-label': 'Parts of the operation'}, tab('Overview', ''), tab('Archive', '/archive')),
   ];
 }
 
-function summary({operation: op}) {
-  const reason = waitingReason(op);
+function summary(op, name) {
+  const reason = !op.ended_at && waitingReason(op);
   const isUndo = op.wish === 'rollback';
   return [
-    operationHeading(op, 'Overview', [allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'})]),
+    operationHeading(op, name, 'Overview', [allButtons(op), button('Explain', () => explain(op), {'data-key': 'explain'})]),
     h('section.card',
       h('div.figures',
         figure('Progress', `${percent(op)}%`, amount(op)),
         timeFigure(op),
-        figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
+        !op.ended_at && figure('Rate', op.progress.rate && rough(op.progress.rate), `${wordsOf(op).items} a second`),
         figure(isUndo ? 'Steps undone' : 'Steps done', count(op.steps[isUndo ? 'undone' : 'processed']), `of ${count(op.steps.total)}`)),
       progressBar(op),
-      reason && h(`p.note.${toneOf(op.status)}`, reason)),
+      reason && h(`p.note.${toneOf(stateOf(op))}`, reason)),
     rollbackCounts(op),
   ];
 }
@@ -75,7 +76,7 @@ function undoText(op) {
 const history = op => facts([
   ['Created', when(op.created_at)],
   ['Started', when(op.started_at)],
-  ['Last request', `${op.wish}, by ${op.wish_by}${op.reason && `: ${op.reason}`}`],
+  ['Last request', `${REQUESTS[op.wish]} by ${who(op.wish_by)}${op.reason && `: ${op.reason}`}`],
   ['Undo', undoText(op)],
 ]);
 
@@ -90,10 +91,10 @@ async function certificateButton({id, status}) {
 }
 
 const childRow = op => [
-  h('div.name', h('a', {href: `#/operations/${op.id}`}, op.target), h('small', `#${op.id} · ${op.kind}`)),
-  op.store,
-  h('div', badge(op.status), op.waiting && h('small', op.waiting)),
-  `${count(op.items.done)} ${wordsOf(op).items} ${wordsOf(op).done}`,
+  h('div.name', operationLink(op.id, op.target), h('small', `#${op.id} · ${op.kind}`)),
+  storeName(op.store),
+  h('div', badge(stateOf(op)), op.waiting && h('small', op.waiting)),
+  `${countedItems(op.items.done, op)} ${wordsOf(op).done}`,
 ];
 
 /** Asks again only for the children that may have changed. */
@@ -119,6 +120,13 @@ export async function operationView({name, signal}) {
   let range = 0;
   let outcome;
 
+  const notes = erasureNotes(showSummary);
+  function showSummary() {
+    if (signal.aborted) return;
+    const op = state.operation;
+    document.title = `${percent(op)}% ${op.target} (${stateOf(op)}) · drover`;
+    render(top, summary(op, nameOf(op, notes)));
+  }
   function showCharts(newRange) {
     range = newRange;
     render(middle, charts(state, range, showCharts));
@@ -135,8 +143,7 @@ export async function operationView({name, signal}) {
     if (op.status !== state?.operation.status) certificateButton(op).then(content => render(certificate, content));
     state = fresh;
     showLeftOut(op);
-    document.title = `${percent(op)}% ${op.target} (${op.status}) · drover`;
-    render(top, summary(state));
+    showSummary();
     showCharts(range);
     render(bottom, history(op));
   });

@@ -1,20 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 // What an operation selected, and what became of its items in a rollback or a restore.
-import {get, may} from './api.js';
-import {card, errorNote, facts, figure, h, table} from './dom.js';
-import {badge, count, title} from './format.js';
+import {get, may, session} from './api.js';
+import {card, errorNote, facts, figure, folded, h, table} from './dom.js';
+import {badge, count, counted, inWords, title} from './format.js';
+import {storeName} from './names.js';
 
-const LINES_SHOWN = 20;
+const REASONS_SHOWN = 5;
+const KEYS_SHOWN = 3;
+const LEADING_KEYS = ['database', 'table', 'collection', 'collections', 'where', 'filter', 'older_than'];
+const STORE_KEYS = ['store', 'url', 'dest'];
 
 export const isRestore = ({kind}) => kind === 'archive.restore';
 export const notRestored = ({items}) => items.conflicts + items.misfits + items.damaged;
 
-const valueText = value => h('code', typeof value === 'string' ? value : JSON.stringify(value));
+const valueText = value => h('code', inWords(value));
 
-const selectionFacts = ({selection, note}) =>
-  facts([...Object.entries(selection ?? {}).map(([key, value]) => [title(key), valueText(value)]), ['Note', note]]);
+/** What is selected comes first. A key whose option is shown under another name takes that name. */
+export function selectionFacts(selection, kind) {
+  const options = session.kinds.find(({name}) => name === kind)?.command?.options ?? [];
+  const labelOf = key => title(options.find(option => option.key === key && option.label !== option.name)?.label ?? key);
+  const shown = (key, value) => (value === true ? 'yes' : valueText(STORE_KEYS.includes(key) && typeof value === 'string' ? storeName(value) : value));
+  const rank = ([key]) => [...LEADING_KEYS, key].indexOf(key);
+  return Object.entries(selection ?? {}).sort((a, b) => rank(a) - rank(b)).map(([key, value]) => [labelOf(key), shown(key, value)]);
+}
 
-export const selectionCard = op => (Object.keys(op.selection ?? {}).length > 0 || op.note) && card('Selection', selectionFacts(op));
+export const selectionCard = ({selection, kind, note}) =>
+  (Object.keys(selection ?? {}).length > 0 || note) && card('Selection', facts([...selectionFacts(selection, kind), ['Note', note]]));
 
 export const troubleFigures = ({conflicts, misfits, damaged}) => [
   figure('Conflicts', count(conflicts), 'their key is taken'),
@@ -22,12 +33,20 @@ export const troubleFigures = ({conflicts, misfits, damaged}) => [
   figure('Damaged', count(damaged), 'unreadable in the archive'),
 ];
 
-export const notRestoredTable = lines => table(['Table', 'Key', 'Fate', 'Reason'], lines.slice(0, LINES_SHOWN).map(line => [
-  line.table,
-  line.key ? valueText(line.key) : `${count(line.items)} items`,
-  badge(line.fate ?? 'conflict'),
-  line.reason,
-]));
+const itemsOf = lines => lines.reduce((sum, line) => sum + (line.items ?? 1), 0);
+
+function reasonRow(lines) {
+  const [{table: name, fate = 'conflict', reason}] = lines;
+  const keys = lines.map(line => line.key).filter(Boolean);
+  return [name, badge(fate, fate === 'damaged' ? `${count(itemsOf(lines))} damaged` : counted(itemsOf(lines), fate)), reason,
+    keys.length > 0 && h('div', folded(keys, KEYS_SHOWN, some => h('div.chips', some.map(valueText))))];
+}
+
+/** One row for the items of a table that have the same reason. */
+export function notRestoredTable(lines) {
+  const reasons = Map.groupBy(lines, line => JSON.stringify([line.table, line.fate, line.reason]));
+  return folded([...reasons.values()], REASONS_SHOWN, some => table(['Table', 'Items', 'Reason', 'Keys'], some.map(reasonRow)));
+}
 
 export function rollbackCounts(op) {
   const {done, undone, misfits, damaged} = op.items;
@@ -44,9 +63,10 @@ export function rollbackCounts(op) {
 export async function notRestoredCard(op) {
   if (!notRestored(op) || !may('operate')) return null;
   try {
-    const {first, path} = await get(`operations/${op.id}/conflicts`);
+    const {first} = await get(`operations/${op.id}/conflicts`);
     return first.length > 0 && card('Not put back', notRestoredTable(first),
-      h('p.muted', 'The whole list is in ', h('code', path)));
+      h('p.muted', itemsOf(first) < notRestored(op) && `These are the first ${count(itemsOf(first))} of ${count(notRestored(op))}. `,
+        h('code', `drover archive conflicts ${op.id}`), ' lists them all.'));
   } catch (error) {
     return errorNote(error);
   }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the summary of a plan.
 import {facts, figure, h, table} from './dom.js';
-import {capital, count, counted, wordsOf} from './format.js';
+import {capital, count, counted, countedItems, wordsOf} from './format.js';
 import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
 export const scopeFacts = plan => facts((plan?.scope ?? []).map(
   ({label, text}) => [capital(label), label === 'warning' ? h('strong.warn', text) : text]));
 
 export function planSentence(plan) {
-  const {does, items} = wordsOf(plan);
-  const what = plan.estimated ? `${does} about ${count(plan.estimated)} ${items} of` : `is ${plan.kind} of`;
+  const {does} = wordsOf(plan);
+  const what = plan.estimated ? `${does} about ${countedItems(plan.estimated, plan)} of` : `is ${plan.kind} of`;
   return [
     h('p', `This ${what} `, h('strong', plan.target), ` in ${counted(plan.steps, 'step')}.`),
     plan.irreversible && h('p.note.bad', 'Nothing is archived. This cannot be rolled back.'),
@@ -29,9 +29,10 @@ function previewView({items, not_restored: lines}) {
 
 export function planView(plan) {
   if (!plan) return h('p.muted', 'This operation was stored without a summary of its plan.');
+  if (!plan.parts) return h('p.muted', 'The plan is encrypted, and its key is gone or not on this daemon.');
   const rows = plan.parts.map(part => [
-    part.collection,
-    h('div', part.strategy, h('small', part.why), part.warning && h('small.warn', part.warning)),
+    h('div.part', part.collection),
+    h('div', capital(part.why || part.strategy), part.warning && h('small.warn', part.warning)),
     count(part.steps),
     count(part.estimated),
   ]);
@@ -39,6 +40,6 @@ export function planView(plan) {
     plan.nothing_due ? h('p', 'Nothing is due.') : planSentence(plan),
     scopeFacts(plan),
     plan.preview && previewView(plan.preview),
-    rows.length > 0 && table(['Part', 'Strategy', 'Steps', 'Estimate'], rows),
+    rows.length > 0 && table(['Part', 'How it is searched', 'Steps', 'Estimate'], rows),
   ];
 }

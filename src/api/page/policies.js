@@ -2,9 +2,10 @@
 // All retention policies: what needs a person first, then the nights, the list and the legal holds.
 import {get, poll, request} from './api.js';
 import {VERBATIM, button, card, dialog, field, figure, h, render, saveBlob, table} from './dom.js';
-import {count, when, wordsOf} from './format.js';
+import {count, when, who} from './format.js';
 import {healthLink} from './health.js';
-import {REFRESH_MS, approvalCard, concernOf, nightCharts, outcomeOf, policyLink, stateBadge} from './policy.js';
+import {joined, policyLink, storeName} from './names.js';
+import {REFRESH_MS, approvalCard, concernOf, nightCharts, outcomeOf, stateBadge} from './policy.js';
 
 const PAGE_ROWS = 25;
 const APPROVALS_SHOWN = 3;
@@ -23,18 +24,18 @@ function row(policy) {
   const [tone, concern] = (!policy.approval && concernOf(policy)) || [];
   const last = policy.last_run;
   return [
-    h('div.name', policyLink(policy.name), h('small', policy.target)),
+    h('div.name', policyLink(policy.name), h('small', joined([policy.target, storeName(policy.store)]))),
     h('div', stateBadge(policy), concern && h(`small.${tone}`, concern)),
     h('div.keeps', policy.keeps),
-    last ? h('div', h('time', when(last.started_at ?? last.due_at)), h('small', outcomeOf(last, wordsOf(policy)))) : 'Never',
-    h('time', when(policy.next_run_at) ?? '–'),
+    last ? h('div', when(last.started_at ?? last.due_at, policy.timezone), h('small', outcomeOf(last, policy))) : 'Never',
+    when(policy.next_run_at, policy.timezone) ?? '–',
   ];
 }
 
 function figures(policies, holds) {
   const next = policies.filter(policy => policy.next_run_at).sort((a, b) => a.next_run_at.localeCompare(b.next_run_at))[0];
   return h('section.card', h('div.figures.alone',
-    figure('Policies', count(policies.length), next && `next run ${when(next.next_run_at)}`),
+    figure('Policies', count(policies.length), next && `next run ${when(next.next_run_at, next.timezone)}`),
     figure('Need attention', count(policies.filter(concernOf).length)),
     figure('Wait for approval', count(policies.filter(policy => policy.approval).length)),
     figure('Legal holds', holds && count(holds.length))));
@@ -42,9 +43,9 @@ function figures(policies, holds) {
 
 const holdRow = hold => [
   h('strong', h('bdi', hold.name)),
-  h('div', hold.selection_text, h('small', hold.store)),
+  h('div', hold.selection_text, h('small', storeName(hold.store))),
   hold.reason,
-  h('div', when(hold.added_at), h('small', `by ${hold.added_by}`)),
+  h('div', when(hold.added_at), h('small', `by ${who(hold.added_by)}`)),
 ];
 
 function holdsCard(holds) {

@@ -3,15 +3,18 @@
 import {askForName} from './actions.js';
 import {get, may, poll, post} from './api.js';
 import {dayChart} from './charts.js';
-import {button, card, dialog, facts, field, h, table} from './dom.js';
-import {badge, capital, count, duration, title, when, wordsOf} from './format.js';
+import {button, card, dialog, errorNote, facts, field, h, render, table} from './dom.js';
+import {badge, capital, count, countedItems, duration, title, when, who, wordsOf} from './format.js';
+import {operationLink, policyLink, storeName} from './names.js';
+import {selectionFacts} from './outcome.js';
 
 export const REFRESH_MS = 5000;
 const CHART_MS = 30000;
 const RUNS_SHOWN = 30;
+const SELECTING_KEYS = ['where', 'filter', 'tenant', 'match', 'except', 'prefixes', 'keys', 'types', 'mask', 'dest_table'];
 
-export const policyLink = name => h('a', {href: `#/policies/${encodeURIComponent(name)}`}, h('bdi', name));
 const steer = ({name}, verb, body) => post(`policies/${encodeURIComponent(name)}/${verb}`, body);
+// Not inWords, which shortens lists: whoever approves a change must see all of it.
 const shown = value => (typeof value === 'string' ? value : JSON.stringify(value));
 
 /** What a person should look at, as [tone, text], or nothing. */
@@ -30,8 +33,8 @@ export function stateBadge(policy) {
   return needsCare ? badge('failed', policy.overdue ? 'Overdue' : policy.silent ? 'Silent' : 'Failing') : badge(policy.state);
 }
 
-export const outcomeOf = (run, words) => [
-  run.items > 0 || run.status === 'done' ? `${count(run.items)} ${words.items} ${words.done}` : null,
+export const outcomeOf = (run, policy) => [
+  run.items > 0 || run.status === 'done' ? `${countedItems(run.items, policy)} ${wordsOf(policy).done}` : null,
   run.status !== 'done' && title(run.status).toLowerCase(),
   run.held > 0 && `${count(run.held)} held`,
 ].filter(Boolean).join(', ');
@@ -47,11 +50,10 @@ function question(policy) {
   const {reason, planned, accepted, proposed} = policy.approval;
   const value = json => (json === undefined ? h('span.absent', 'not set') : h('code', shown(json)));
   const rows = differences(accepted ?? proposed, proposed).map(([key, before, after]) => [key, value(before), value(after)]);
-  const words = wordsOf(policy);
   return [
     h('p', capital(reason)),
     rows.length > 0 && table(['Changed', 'Before', 'Now'], rows),
-    planned !== null && h('p', `The run ${words.does} `, h('strong', `${count(planned)} ${words.items}`), ` of ${policy.target}.`),
+    planned !== null && h('p', `The run ${wordsOf(policy).does} `, h('strong', countedItems(planned, policy)), ` of ${policy.target}.`),
   ];
 }
 
@@ -60,7 +62,7 @@ export function approvalCard(policy, refresh) {
   const approve = () => askForName('Approve', policy.name, question(policy), () => answer('approve'));
   return h('section.card.approval', {'data-key': policy.approval.id},
     h('div.heading',
-      h('div', h('h2', policyLink(policy.name), ' waits for approval'), h('small', `since ${when(policy.approval.since)}`)),
+      h('div', h('h2', policyLink(policy.name), ' waits for approval'), h('small', `since ${when(policy.approval.since, policy.timezone)}`)),
       h('div.buttons',
         may('operate') && button('Reject', () => answer('reject')),
         may('admin') ? button('Approve', approve, {class: 'primary'}) : h('small', 'An admin can approve.'))),
@@ -95,40 +97,44 @@ function buttons(policy, refresh) {
       : asking('pause', 'Pause', 'No new run starts until somebody resumes the policy.'));
 }
 
-const runRow = run => [
-  when(run.started_at ?? run.due_at),
-  h('div', badge(run.status), run.reason && h('small', run.reason), run.approved_by && h('small', `approved by ${run.approved_by}`)),
-  when(run.cutoff),
+const runRow = (run, zone) => [
+  when(run.started_at ?? run.due_at, zone),
+  h('div', badge(run.status), run.reason && h('small', run.reason), run.approved_by && h('small', `approved by ${who(run.approved_by)}`)),
+  when(run.cutoff, zone),
   run.planned !== null && count(run.planned),
   count(run.items),
   run.held > 0 && count(run.held),
-  run.operation && h('a', {href: `#/operations/${run.operation}`}, `#${run.operation}`),
+  run.operation && operationLink(run.operation),
 ];
 
 const summary = policy => facts([
   ['Description', policy.description],
-  ['Data', `${policy.target} in ${policy.store}`],
-  ['Selection', policy.selects],
+  ['Data', `${policy.target} in ${storeName(policy.store)}`],
+  ...selectionFacts(Object.fromEntries(Object.entries(policy.text ?? {}).filter(([key]) => SELECTING_KEYS.includes(key))), policy.kind),
   ['Kept for', policy.keeps],
   ['Schedule', [h('code', policy.schedule), ` ${policy.timezone ?? ''}`]],
-  ['Next run', when(policy.next_run_at)],
-  ['Last success', when(policy.last_success_at) ?? 'None yet'],
-  ['Oldest overdue', when(policy.oldest_overdue)],
-  ['Paused', policy.cause === 'paused' && `by ${policy.by}${policy.reason ? `: ${policy.reason}` : ''}`],
+  ['Next run', when(policy.next_run_at, policy.timezone)],
+  ['Last success', when(policy.last_success_at, policy.timezone) ?? 'None yet'],
+  ['Oldest overdue', when(policy.oldest_overdue, policy.timezone)],
+  ['Paused', policy.cause === 'paused' && `by ${who(policy.by)}${policy.reason ? `: ${policy.reason}` : ''}`],
 ]);
+
+function runsCard(name, runs, zone) {
+  return card('Runs',
+    runs.length === 0
+      ? h('p.muted', 'None yet.')
+      : table(['Started', 'Outcome', 'Cutoff', 'Due', 'Removed', 'Held', 'Operation'], runs.map(run => runRow(run, zone))),
+    runs.length === RUNS_SHOWN && h('div.buttons', h('a.button', {href: `#/policies/${encodeURIComponent(name)}?before=${runs.at(-1).id}`}, 'Older')));
+}
 
 export function policyView({name, query, signal}) {
   const [top, bottom] = [h('div'), h('div')];
   const before = query.get('before');
-  const refreshRuns = poll(bottom, REFRESH_MS, signal, async () => {
-    const {runs} = await get(`policies/runs?${new URLSearchParams({policy: name, limit: RUNS_SHOWN, ...before && {before}})}`);
-    return card('Runs',
-      runs.length === 0 ? h('p.muted', 'None yet.') : table(['Started', 'Outcome', 'Cutoff', 'Due', 'Removed', 'Held', 'Operation'], runs.map(runRow)),
-      runs.length === RUNS_SHOWN && h('div.buttons', h('a.button', {href: `#/policies/${encodeURIComponent(name)}?before=${runs.at(-1).id}`}, 'Older')));
-  });
-  const refresh = () => Promise.all([refreshTop(), refreshRuns()]);
-  const refreshTop = poll(top, REFRESH_MS, signal, async () => {
-    const policy = (await get('policies')).policies.find(each => each.name === name);
+  const refresh = poll(top, REFRESH_MS, signal, async () => {
+    const [{policies}, {runs, error}] = await Promise.all([get('policies'),
+      get(`policies/runs?${new URLSearchParams({policy: name, limit: RUNS_SHOWN, ...before && {before}})}`).catch(failure => ({error: failure}))]);
+    const policy = policies.find(each => each.name === name);
+    render(bottom, error ? errorNote(error) : runsCard(name, runs, policy?.timezone));
     if (!policy) return h('div.heading', h('div', h('h1', h('bdi', name)), h('small', 'This policy is not in the file.')));
     const [tone, concern] = (!policy.approval && concernOf(policy)) || [];
     return [

@@ -4,7 +4,8 @@ import {retryButton} from './actions.js';
 import {get, poll} from './api.js';
 import {mapLegend, stepMap} from './charts.js';
 import {button, card, h, table} from './dom.js';
-import {badge, count, quarantined} from './format.js';
+import {badge, capital, count, counted, quarantined} from './format.js';
+import {storeName} from './names.js';
 
 const PAGE_STEPS = 10;
 const REFRESH_MS = 2000;
@@ -15,12 +16,14 @@ const STATE_NAMES = {...FILTERS, created: 'To do', processed: 'Done'};
 const readSteps = (id, status, after = 0) =>
   get(`operations/${id}/steps?limit=${PAGE_STEPS}&after=${after}${status && `&status=${status}`}`);
 
-const stepTable = steps => table(['Step', 'What', 'Node', 'Stage', 'Items', 'State'], steps.map(step => [
+const waitOf = step => step.waits_because?.replace(/stage \d+/, 'another phase');
+
+const stepTable = steps => table(['Step', 'What', 'Node', 'Items', 'State'], steps.map(step => [
   step.id,
-  h('div', step.title, step.status !== 'processed' && h('small.bad', step.last_error), h('small', step.waits_because)),
-  step.node,
-  step.stage,
-  step.estimated ? `${count(step.done)} / ${count(step.estimated)}` : count(step.done),
+  h('div', step.title, step.status !== 'processed' && h('small.bad', step.last_error), h('small', waitOf(step)),
+    step.alike > 0 && h('small', `and at least ${counted(step.alike, 'more step')} with this error`)),
+  storeName(step.node),
+  step.estimated ? `${count(step.done)} / ${count(step.estimated)}` : step.done > 0 && count(step.done),
   badge(step.status, STATE_NAMES[step.status]),
 ]));
 
@@ -30,9 +33,10 @@ export function quarantinePanel(currentOp, signal) {
     const op = currentOp();
     if (!quarantined(op)) return null;
     const pages = await Promise.all(['undo_failed', 'failed'].map(status => readSteps(op.id, status)));
+    const errors = Map.groupBy(pages.flatMap(page => page.steps), step => step.last_error);
     return card(`Quarantine (${count(quarantined(op))})`,
       h('p.muted', 'These steps failed and wait for a person. Remove the cause, then try again.'),
-      stepTable(pages.flatMap(page => page.steps)), h('div.buttons', retryButton(op)));
+      stepTable([...errors.values()].map(([first, ...others]) => ({...first, alike: others.length}))), h('div.buttons', retryButton(op)));
   });
   return panel;
 }
@@ -60,14 +64,22 @@ export function stepPanels({id, status: opStatus}, signal) {
     ];
   });
 
+  // Stages have only numbers, so each is called by the verb of its first step.
+  const phases = new Map();
+  async function namePhase({name, cells}) {
+    if (phases.has(name)) return;
+    const {steps: [first]} = await get(`operations/${id}/steps?limit=1&after=${cells[0][0] - 1}`);
+    phases.set(name, capital(first?.title.split(' ')[0] ?? ''));
+  }
   const pick = stepId => show('', [0, stepId - 1]).then(() => list.scrollIntoView());
   poll(map, REFRESH_MS, signal, async () => {
     const {nodes, stages} = await get(`operations/${id}/map`);
+    const hasPhases = stages.length > 1 && stages.some(({cells}) => cells.length > 1);
+    if (hasPhases) await Promise.all(stages.map(namePhase));
     return [
       h('div.heading', h('h2', 'Steps by node'), mapLegend()),
-      stepMap(nodes, name => name || 'Any node', pick),
-      h('h2', 'By stage'),
-      stepMap(stages, name => `Stage ${name}`, pick),
+      stepMap(nodes, name => storeName(name) || 'Any node', pick),
+      hasPhases && [h('h2', 'By phase'), stepMap(stages, name => phases.get(name), pick)],
     ];
   });
   return {map, list};

@@ -188,9 +188,9 @@ await travel({
     await columnIs(3, [11]);
     await press('Restore these rows');
     await press('Show the plan');
-    await see(/^Conflict$/, 'table.stacked');
+    await see(/^1 conflict$/, 'table.stacked');
     await confirmRestore();
-    await see(/^Conflict$/, 'table.stacked');
+    await see(/^1 conflict$/, 'table.stacked');
     assert.equal(sql('app.db', 'SELECT name FROM users WHERE id = 11'), 'Somebody else');
   },
 

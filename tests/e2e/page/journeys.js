@@ -71,7 +71,7 @@ const journeys = {
       await visit(`new/${name}`);
       await see(`New job: ${command.name}`);
       const shown = await page.locator('main [name]').evaluateAll(inputs => inputs.map(input => input.name));
-      assert.deepEqual(command.options.filter(option => option.key && !shown.includes(option.name)), []);
+      assert.deepEqual(command.options.filter(option => option.key && option.listed && !shown.includes(option.name)), []);
     }
   },
 
@@ -113,7 +113,7 @@ const journeys = {
     await page.locator('main').focus();
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    await see('Paused by api:sam');
+    await see('Paused by sam');
     await page.keyboard.press('Enter');
     await stateIs('Running');
   },
@@ -136,6 +136,7 @@ const journeys = {
     });
     await visit('collections');
     await see('products');
+    await see('Tables', 'header');
     assert.equal(await page.locator('.chips .badge').count(), 4);
     await checkLayout('collections');
   },
@@ -172,7 +173,7 @@ const journeys = {
       await daemon.json('/operations/1/tune', {rate: 90});
       await see(/^[5-9]\d%$/);
     }
-    await see('Steps by node');
+    await see('Verify', '.map');
     await checkLayout('operation');
     await press('Explain');
     await see('Operation 1', 'dialog');
@@ -240,8 +241,8 @@ const journeys = {
     await visit(`operations/${id}`);
     await stateIs('Rollback blocked');
     await see(where, '.card:has(h2:text-is("Selection"))');
-    await see('{"id":7}', 'tr:has(.badge:text-is("Misfit"))');
-    await see('{"id":3}', 'tr:has(.badge:text-is("Conflict"))');
+    await see('id = 7', 'tr:has(.badge:text-is("1 misfit"))');
+    await see('id = 3', 'tr:has(.badge:text-is("1 conflict"))');
     const counts = () => page.locator('.card:has(h2:text-is("Rollback")) strong').allInnerTexts();
     assert.deepEqual(await counts(), ['38', '1', '1', '0']);
     assert.equal(await page.locator('main img').count(), 0);
@@ -254,6 +255,20 @@ const journeys = {
     await stateIs('Rolled back');
     await page.getByText('Not put back').waitFor({state: 'detached'});
     assert.deepEqual([await counts(), sql('app.db', 'SELECT count(*) FROM t')], [['40', '0', '0', '0'], '40']);
+  },
+
+  async 'quarantined steps with one error share a row'() {
+    const {id} = await daemon.json('/plans', {job: drop('globex', {collections: ['orders']}), keep: true});
+    for (const n of [1, 2, 3, 4]) sql(`s${n}.db`, `CREATE TRIGGER hold BEFORE DELETE ON "globex.orders" BEGIN SELECT raise(ABORT, 'no'); END`);
+    await daemon.json(`/operations/${id}/resume`, {});
+    await until(async () => await statusOf(id) === 'blocked');
+    const {steps} = await daemon.json(`/operations/${id}/steps?status=failed&limit=10`);
+    await visit(`operations/${id}`);
+    const rows = page.locator('.card:has(h2:has-text("Quarantine")) tbody tr');
+    await rows.first().waitFor();
+    const errors = new Set(steps.map(step => step.last_error)).size;
+    assert.deepEqual([await rows.count(), errors < steps.length], [errors, true]);
+    await daemon.json(`/operations/${id}/stop`, {});
   },
 
   async 'the map of a large plan is small and counts every step'() {

@@ -75,7 +75,7 @@ await travel({
     await visit('policies/old-sessions');
     await press('Pause');
     await enter('Reason', MARKUP);
-    await see(`by api:kim-admin: ${MARKUP}`);
+    await see(`by kim-admin: ${MARKUP}`);
     await press('Resume');
     await press('Resume', 'dialog');
     await see('Active', 'h1');

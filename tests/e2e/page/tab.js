@@ -7,8 +7,8 @@ export const screenshots = process.argv[3] === '--screenshots' && process.argv[4
 export const SCREENS = {phone: {width: 375, height: 812}, desk: {width: 1200, height: 900}};
 export const MARKUP = '<img src=x onerror=alert(1)>';
 
-export async function openTab(browser) {
-  const page = await browser.newPage({viewport: SCREENS.desk});
+export async function openTab(browser, options) {
+  const page = await browser.newPage({viewport: SCREENS.desk, ...options});
   const problems = [];
   const requested = [];
   page.setDefaultTimeout(PATIENCE_MS);
