@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""test_answers.py BUILD: answers that clients rely on."""
+"""test_answers.py BUILD: answers that clients rely on: their shape when nothing is due, 3scale's requests, and the
+daemon's host names."""
 import json
 import shutil
 import subprocess

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""test_archive_api.py BUILD [NAME]: archives over HTTP."""
+"""test_archive_api.py BUILD [NAME]: archives over HTTP.
+
+The cases cover the role `rows`, the audit, and exports that fail or stall."""
 import contextlib
 import csv
 import hashlib

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_bucket.py: archives in SeaweedFS, behind a proxy that delays and cuts."""
+"""Archives in S3: kills, lost replies, the brake, locks, a lost piece, and rollbacks and exports on a new machine.
+The bucket is in SeaweedFS, behind a proxy that delays and cuts."""
 import contextlib
 import glob
 import itertools

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_encryption.py: what encrypted operations leave on disk, their keys, and changed files."""
+"""What encrypted operations leave on disk: no file of a data folder shows a marked value (support/secrecy.py).
+Also missing, rotated and recovered keys, and changed files whose checksums fit."""
 import itertools
 import json
 import os

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_erasure_final.py: what an erasure leaves in drover's files, and what older archives give."""
+"""A final erasure leaves no trace in drover's files, and no older archive brings the person back."""
 import contextlib
 import glob
 import itertools

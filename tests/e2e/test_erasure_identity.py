@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_erasure_identity.py: an id or an address that two people have had."""
+"""Older archives and replays tell a person from the next holder of their id or address."""
 import json
 import shutil
 import sys

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Rollbacks after the data folder was lost and its archives were imported."""
+"""Rollbacks after the data folder was lost and its archives were imported.
+
+The cases have taken numbers, kills, damage, forged manifests and passwords."""
 import datetime
 import fcntl
 import json

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # A tenant's database in a sharded MongoDB cluster. "defect:" names one of the defects of the rolling-drop script that
 # drover replaces. Usage: test_mongodb.sh [BUILD]
+# That script also found chunks by ns only. Every run here shows otherwise, because 8.0's chunks name a uuid, and
+# adapters/mongodb/test_mongodb_layout.c has both forms.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""`drover qdrant reshard` and its rollback. Usage: BUILD [NAME...]"""
+"""`drover qdrant reshard` and its rollback. Usage: BUILD [NAME...]
+
+No acknowledged write is lost, after kills and lost replies, or when it crosses the switch. The cases run on three real
+peers if `qdrant` is on PATH, and otherwise on support/qdrant_standin.py."""
 import contextlib
 import itertools
 import json

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""`drover s3 purge` and its undo, on a real S3 server. Usage: BUILD [NAME...]"""
+"""`drover s3 purge` and its undo, on a real S3 server. Usage: BUILD [NAME...]
+
+The cases have odd names, metadata, versions, kills and conflicts."""
 import contextlib
 import hashlib
 import json

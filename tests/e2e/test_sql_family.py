@@ -3,7 +3,7 @@
 """The purge with children: test_sql_family.py BUILD [--long] [NAME...]
 
 --long runs each case on every kind of database that it suits. It also prints the trees, draws more schemas, uses
-smaller batches, and kills at the queue's fault points too."""
+smaller batches, and kills at the queue's fault points too. SEED=N repeats a random schema."""
 import json
 import os
 import pathlib

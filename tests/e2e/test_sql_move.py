@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_sql_move.py: `sql purge --dest` and its rollback, with kills, lost replies and other writers."""
+"""`sql purge --dest` and its rollback: each deleted row is in the history table once, after kills, lost replies and
+late commits of other writers."""
 import contextlib
 import itertools
 import json

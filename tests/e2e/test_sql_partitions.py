@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The cases of test_sql_partitions.py: `sql purge --drop-partitions` and its rollback."""
+"""`sql purge --drop-partitions`: which bounds an expression covers, and kills, lost replies, writers and long readers.
+A rollback brings the partitions back as they were."""
 import contextlib
 import itertools
 import json

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """table distribute and table undistribute: test_table_distribute.py BUILD [--long] [ENGINE [CASE]]
 
---long kills at every fault point, and adds pgbench, sysbench and Django."""
+--long kills at every fault point, and adds pgbench, sysbench and Django.
+A table in use is sharded, gathered and rolled back, and its writers get no error and lose no row."""
 import contextlib
 import sys
 import tempfile

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sharded tables over their life: test_table_life.py BUILD [--long] [ENGINE [CASE]]
 
---long runs each case on every engine that it fits, and the live scenarios for about three minutes each."""
+--long runs each case on every engine that it fits, and the live scenarios for about three minutes each.
+The cases have nodes that die and fronts, with writers and readers throughout."""
 import concurrent.futures
 import contextlib
 import shutil
