@@ -29,7 +29,7 @@ async function rollBack(op) {
   const share = op.can_roll_back_again ? 'what is missing of the ' : '';
   const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
   const reason = reasonInput();
-  const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Reason (optional)', reason)];
+  const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Note (optional)', reason)];
   askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));
 }
 
@@ -37,7 +37,7 @@ function stop(op) {
   const reason = reasonInput();
   const content = [
     h('p', `This stops the work on ${op.target} after the current batch. What is done stays done.`),
-    field('Reason (optional)', reason),
+    field('Note (optional)', reason),
   ];
   dialog('Stop?', content, 'Stop', () => steer(op, 'stop', {reason: reason.value}));
 }

@@ -86,7 +86,7 @@ function buttons(policy, refresh) {
   const isHalted = policy.state === 'paused' || policy.state === 'suspended' || policy.cause !== null;
   function ask(verb, label, text) {
     const reason = h('input', {maxlength: 200});
-    dialog(`${label}?`, [h('p', text), verb !== 'run' && field('Reason (optional)', reason)], label,
+    dialog(`${label}?`, [h('p', text), verb !== 'run' && field('Note (optional)', reason)], label,
       () => steer(policy, verb, {reason: reason.value}).then(refresh));
   }
   const asking = (verb, label, text) => button(label, () => ask(verb, label, text), {'data-key': verb});

@@ -194,7 +194,7 @@ const journeys = {
     await press('Roll back');
     await see('puts back 4,000', 'dialog');
     await checkLayout('rollback');
-    await page.getByLabel('Reason').fill(MARKUP);
+    await page.getByLabel('Note').fill(MARKUP);
     await enter('to go on', 'acme');
     await stateIs('Rolled back');
     await see(MARKUP);

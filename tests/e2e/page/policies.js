@@ -74,7 +74,7 @@ await travel({
     assert.equal(rowsOf('sessions'), 900);
     await visit('policies/old-sessions');
     await press('Pause');
-    await enter('Reason', MARKUP);
+    await enter('Note', MARKUP);
     await see(`by kim-admin: ${MARKUP}`);
     await press('Resume');
     await press('Resume', 'dialog');
