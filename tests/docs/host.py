@@ -61,8 +61,8 @@ class Shell:
 
     def has_ended(self):
         """Also answers a confirmation that is waiting."""
-        for name in re.findall(r"Type (.+?) to go on: ", self.output())[self.answered:]:
-            os.write(self.keyboard, f"{name}\n".encode())
+        for name in re.findall(r"Type (.+?) to go on: |\[y/N\]", self.output())[self.answered:]:
+            os.write(self.keyboard, f"{name or 'y'}\n".encode())
             self.answered += 1
         return self.process.poll() is not None
 

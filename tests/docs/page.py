@@ -8,6 +8,7 @@ import shlex
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATHS = {"README": ROOT / "README.md", "manual": ROOT / "src/cli/examples.txt",
          **{path.stem.replace("README", "index"): path for path in sorted(ROOT.glob("docs/**/*.md"))}}
+OPENAPI = ROOT / "docs/openapi.json"
 FENCE = re.compile(r"^```([^\n]*)\n(.*?)^```$", re.M | re.S)
 
 

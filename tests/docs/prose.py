@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks the text around the examples: links, commands and options."""
+"""Checks the text around the examples: links, commands, options and length."""
 import re
 import subprocess
 
 from page import PATHS, ROOT, Page, code_in
+
+README_WORDS_MAX = 700
+MANUAL_WORDS_MAX = 40_000
 
 
 def broken_links(page):
@@ -37,7 +40,18 @@ def unknown_words(page, commands):
             yield f"unknown command or option: {code}"
 
 
+def excess_words(page):
+    """README has a limit of its own. The index answers for README and all pages together."""
+    limits = {PATHS["README"]: ([page.path], README_WORDS_MAX),
+              PATHS["index"]: ([PATHS["README"], *ROOT.glob("docs/**/*.md")], MANUAL_WORDS_MAX)}
+    paths, limit = limits.get(page.path, ([], 0))
+    words = sum(len(path.read_text(encoding="utf-8").split()) for path in paths)
+    if words > limit:
+        yield f"{words} words in {len(paths)} files, but the limit is {limit}; leave facts out"
+
+
 def problems(page, commands):
+    yield from excess_words(page)
     yield from broken_links(page)
     yield from unknown_words(page, commands)
     for line in re.findall(r"\n\n(?: {4}|\t).*|\n *(?:```|~~~).*", page.prose):

@@ -15,59 +15,69 @@ config:
           url_env: {<<: *text, description: the variable that holds the URL}
           password_env: {<<: *text, description: the variable that holds the password}
           password_file: {<<: *text, description: a file whose first line is the password}
-    archive: {<<: *text, description: a bucket for archives}
+    archive: {<<: *text, description: a bucket for archives as s3://BUCKET/PREFIX}
     state: {<<: *text, description: shared state in PostgreSQL}
-    subject_map: {<<: *text, description: the map for erasing a person}
-    policies: {<<: *text, description: the policy file}
+    subject_map: {<<: *text, description: the map for erasing a person (default subject-map.yaml in the data folder)}
+    policies: {<<: *text, description: the policy file (default policies.yaml in the data folder)}
     protect: {<<: *texts, description: patterns of names that no job may erase}
     defaults: *tuning
-    threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process}
-    log_level: {<<: *text, enum: [error, warn, info, debug]}
+    threads: {<<: *whole, minimum: 1, maximum: 256, description: concurrent steps in this process (default 4)}
+    log_level: {<<: *text, enum: [error, warn, info, debug], description: by default info for a daemon and otherwise warn}
     log_file: {<<: *text, description: append the log to this file}
     allowed_hosts: {<<: *texts, description: further host names of a daemon without tokens}
     allow_rows: {<<: *flag, description: let a daemon without tokens serve rows}
     named_stores_only: {<<: *flag, description: limit tokens below admin to the named stores}
     encryption:
       <<: *closed
+      description: the keys of archives
       properties:
-        key_file: {<<: *text, description: the file with the secret keys}
+        key_file: {<<: *text, description: the file with the secret keys; none turns encryption off}
         recipients: {<<: *texts, description: further public keys that can open new archives}
     notify:
       <<: *closed
       description: where to send notifications
       properties: &hooks
         webhook: {<<: *text, description: receives the JSON in a POST request}
-        command: {<<: *text, description: receives the JSON on standard input}
+        command: {<<: *text, description: receives the JSON on standard input; it is split at spaces and run without a shell}
     alerts:
       <<: *closed
       description: thresholds; 0 turns an alert off
       properties:
         <<: *hooks
-        rollback_failure_rate: {<<: *number, maximum: 1}
-        stuck: *span
-        orphans: *count
-        queue_depth: *count
-        failed_last_hour: *count
-        dead_nodes: *count
-        lost_copies: *count
-        lost_archives: *count
-        policies: *count
-        repeat: {<<: *span, description: how often to repeat an alert that keeps firing}
+        rollback_failure_rate: {<<: *number, maximum: 1, description: a larger share of a day's rollbacks failed (default 0.05)}
+        stuck: {<<: *span, description: an operation has made no progress for longer (default 30m)}
+        orphans: {<<: *count, description: more resources are left over (default 50)}
+        queue_depth: {<<: *count, description: more steps are waiting (default 1000)}
+        failed_last_hour: {<<: *count, description: more operations failed in the last hour (default 10)}
+        dead_nodes: {<<: *count, description: this many nodes of sharded tables do not answer (default 1)}
+        lost_copies: {<<: *count, description: this many shards lack a copy (default 1)}
+        lost_archives: {<<: *count, description: this many archives are damaged or missing (default 1)}
+        policies: {<<: *count, description: this many policies have the same trouble (default 1)}
+        repeat: {<<: *span, description: how often to repeat an alert that keeps firing (default 1h)}
     maintenance: &maintenance
       <<: *closed
-      description: when the daemon checks health and cleans up
+      description: when the daemon checks health and cleans up, in local time; 0s turns a task off
       properties:
-        enabled: *flag
-        health_every: *span
-        recover: *flag
-        asks_nodes: *flag
-        node_wait: *span
-        leftovers_every: *span
+        enabled: {<<: *flag, description: run this schedule (default true)}
+        health_every: {<<: *span, description: check health and send alerts (default 5m)}
+        recover: {<<: *flag, description: repair what a check finds (default true)}
+        asks_nodes: {<<: *flag, description: also check the nodes of sharded tables (default true)}
+        node_wait: {<<: *span, description: how long to wait for those nodes (default 5s)}
+        leftovers_every: {<<: *span, description: clean up leftovers (default 1h)}
         clusters_every: {<<: *span, description: the same as leftovers_every}
-        daily_at: {<<: *text, description: 'such as 02:00, or off'}
-        weekly_at: {<<: *text, description: 'such as sun 03:00, or off'}
-        expire_archives: *flag
-        ages: {<<: *closed, properties: {leftovers: *span, failed: *span, queue: *span, state: *span, clusters: *span, groups: *span}}
+        daily_at: {<<: *text, description: 'when to clean up failed and ended operations, or off (default 02:00)'}
+        weekly_at: {<<: *text, description: 'when to clean up everything but archives, or off (default sun 03:00)'}
+        expire_archives: {<<: *flag, description: remove archives when they are due; by default unless enabled is false or weekly_at is off}
+        ages:
+          <<: *closed
+          description: how old things must be before a cleanup removes them
+          properties:
+            leftovers: {<<: *span, description: leftover shards (default 1h)}
+            failed: {<<: *span, description: failed operations (default 24h)}
+            queue: {<<: *span, description: ended operations (default 7d)}
+            state: {<<: *span, description: audit entries and history (default 30d)}
+            clusters: {<<: *span, description: the same as leftovers}
+            groups: {<<: *span, description: the same as failed}
     tend: {<<: *maintenance, description: the same as maintenance}
 
 # A policy also takes the keys of every kind that can be a policy.
@@ -77,7 +87,7 @@ policy:
     schedule: {<<: *text, description: 'five cron fields, or @hourly, @daily, @weekly, @monthly or @yearly'}
     timezone: {<<: *text, description: the zone of the schedule}
     description: {<<: *text, description: what is kept and why}
-    enabled: *flag
+    enabled: {<<: *flag, description: whether the policy runs (default true)}
     approve_factor: {<<: *number, description: a run this many times larger than usual waits for approval}
     approve_above: {<<: *count, description: smaller runs never wait because of their size}
     alert_after: {<<: *span, description: alert after this long without success}
@@ -99,8 +109,8 @@ lookup: &lookup
     additionalProperties: false
     properties:
       from: {<<: *text, description: an identity or PLACE.FIELD}
-      as: {<<: *text, enum: [any, string, integer, objectid, uuid, hex]}
-      ignore_case: *flag
+      as: {<<: *text, enum: [any, string, integer, objectid, uuid, hex], description: the type in which the value is stored}
+      ignore_case: {<<: *flag, description: compare without regard to case}
 
 place:
   <<: *closed
@@ -140,7 +150,11 @@ place:
     options:
       <<: *closed
       description: further keys for its jobs
-      properties: {allow_triggers: *flag, allow_row_security: *flag, allow_misfits: *flag, tuning: *tuning}
+      properties:
+        allow_triggers: &as_in_job {<<: *flag, description: as in a job}
+        allow_row_security: *as_in_job
+        allow_misfits: *as_in_job
+        tuning: *tuning
     children:
       <<: *object
       description: tables that refer to it; those that are not listed share its fate
@@ -153,7 +167,7 @@ map: &map
   properties:
     identities: {<<: *texts, description: what a request names a person by}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
-    places: {<<: *object, additionalProperties: {allOf: [*place, {required: [store]}]}}
+    places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {required: [store]}]}}
     not_personal:
       <<: *object
       description: for each store the tables that `subject check` accepts; each with a reason

@@ -28,19 +28,19 @@ tuning: &tuning
   <<: *closed
   description: speed and working hours
   properties:
-    rate: {<<: *count, description: items per second; 0 is no limit}
-    batch_target_ms: {<<: *span, description: how long a batch should take}
-    batch_items_min: {<<: *count, description: items in the smallest batch}
-    batch_items_max: {<<: *count, description: items in the largest batch}
-    batch_bytes_max: {<<: *size, description: bytes in the largest batch}
-    sleep_ratio: {<<: *number, description: sleep this multiple of a batch's duration after it}
-    per_node: {<<: *count, description: concurrent steps on one node}
-    lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit}
-    priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first}
-    max_items: {<<: *count, description: pause at this count}
-    fence_ms: {<<: *span, description: how long the switch of an SQL table may block writes}
+    rate: {<<: *count, description: items per second; 0 is no limit (default 0)}
+    batch_target_ms: {<<: *span, description: how long a batch should take (default 500)}
+    batch_items_min: {<<: *count, description: items in the smallest batch (default 1)}
+    batch_items_max: {<<: *count, description: items in the largest batch (default 10000)}
+    batch_bytes_max: {<<: *size, description: bytes in the largest batch (default 8388608)}
+    sleep_ratio: {<<: *number, description: sleep this multiple of a batch's duration after it (default 0)}
+    per_node: {<<: *count, description: concurrent steps on one node (default 1)}
+    lanes: {<<: *count, description: concurrent steps on all nodes; 0 is no limit (default 0)}
+    priority: {<<: *whole, minimum: -100, maximum: 100, description: a higher priority goes first (default 0)}
+    max_items: {<<: *count, description: pause at this count; 0 is no limit (default 0)}
+    fence_ms: {<<: *span, description: how long the switch of an SQL table may block writes; replaces the job's}
     quiet: {<<: *texts, description: 'when not to work, such as "Mon-Fri 08:00-18:00"'}
-    timezone: {<<: *text, description: the zone of the quiet hours}
+    timezone: {<<: *text, description: the zone of the quiet hours; by default the machine's}
     throttle_rollback: {<<: *flag, description: slow a rollback down in the same way}
 
 job:
@@ -49,9 +49,9 @@ job:
   allow_scan: {<<: *flag, description: accept a plan that reads everything}
   whole_collection: {<<: *flag, description: accept a selection that matches every item}
   irreversible: {<<: *flag, description: keep no archive and allow no rollback}
-  archive_days: {<<: *span, description: how long a rollback is possible}
-  max_items: {<<: *count, description: refuse a larger plan}
-  drift: {<<: *number, description: pause when the deleted items exceed the plan by this fraction}
+  archive_days: {<<: *span, description: how long a rollback is possible (default 30)}
+  max_items: {<<: *count, description: refuse a larger plan and pause at this count}
+  drift: {<<: *number, description: pause when the deleted items exceed the plan by this fraction (default 0.5)}
   run_time: {<<: *span, description: stop after this long and leave the rest to the next run}
   note: {<<: *text, description: a remark that is stored with the operation}
   tuning: *tuning
@@ -70,7 +70,7 @@ ages: &ages
       type: *time_type
       timezone: {<<: *text, description: the zone of a column that has none}
       tenant: {<<: *text, description: the column that chooses one of the ages}
-      ages: {type: [object, array], additionalProperties: *age, items: *text, description: an age for each tenant}
+      ages: {type: [object, array], additionalProperties: *age, items: *text, description: an age or forever for each tenant}
   field: {<<: *text, description: the column with the time if older_than is only an age}
   field_type: *time_type
   keep_newest:
@@ -90,6 +90,10 @@ mask: &mask
     pattern: '^(null|random|hash)$'
     additionalProperties: false
     properties:
-      text: *text
-      random: &token {type: [string, object, 'null'], additionalProperties: false, properties: {suffix: *text}}
-      hash: *token
+      text: {<<: *text, description: this text}
+      random: &token
+        type: [string, object, 'null']
+        description: a random token
+        additionalProperties: false
+        properties: {suffix: {<<: *text, description: follows the token}}
+      hash: {<<: *token, description: a keyed hash of the value}

@@ -6,4 +6,4 @@ s3.purge:
       type: [object, integer, string]
       description: only objects that were last changed before then
       additionalProperties: false
-      properties: {age: *age}
+      properties: {age: {<<: *age, description: such as 30d}}

@@ -6,7 +6,7 @@ subject.erase:
       description: people by their identities, or the text of a CSV file
       additionalProperties: &identity {type: [string, integer, array, 'null'], items: *id}
       items: {type: [object, string, integer], additionalProperties: *identity}
-    known: {type: object, description: identifiers that count as found}
+    known: {type: object, description: 'identifiers that count as found, such as {"users.id": [42]}'}
     map: {<<: *map, type: [object, string], description: "the map, or its text"}
     map_name: {<<: *text, description: the map's name in messages}
     replay: {<<: *flag, description: erase again whoever was erased before}

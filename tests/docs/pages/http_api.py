@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares routes and roles with openapi.json, which tests/api compares with the program."""
+"""Every route has a summary in openapi.json, which tests/api compares with the program; the page's roles match it."""
 import json
 
 import samples
-from page import ROOT
+from page import OPENAPI
 from harness import same, wait_for
 
 prepare = samples.app_db
@@ -13,8 +13,10 @@ def check(host):
     wait_for("the rollback", lambda: host.statuses() == ["rolled back"])
     same(samples.sessions_left(host), 2000)
     same(host.run("wc -l <sessions.csv").strip(), "101")
-    paths = json.loads((ROOT / "docs/openapi.json").read_text(encoding="utf-8"))["paths"]
-    routes = {(f"{method.upper()} {path.replace('/collections/{collection}', '/C')}", route["x-role"])
-              for path in paths for method, route in paths[path].items()
-              if method != "parameters" and not path.startswith("/internal")}
-    same({(name, row[1]) for name, row in host.page.keys().items() if " /" in name}, routes)
+    paths = json.loads(OPENAPI.read_text(encoding="utf-8"))["paths"]
+    routes = {f"{method.upper()} {path}": route
+              for path in paths for method, route in paths[path].items() if method != "parameters"}
+    same([name for name, route in routes.items() if not route.get("summary")], [])
+    for name, row in host.page.keys("Common routes").items():
+        same((name, row[1]), (name, routes[name]["x-role"]))
+    same(set(host.page.keys("Tokens")), {route["x-role"] for route in routes.values()} - {"none"})

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A sharded table, statistics, and the lists that the examples read."""
+"""A sharded table, statistics, and the list that an example reads."""
 import samples
 from harness import same
 
 
 def prepare(host):
     host.redis = samples.stats(host)
-    host.run("seq 3 >ids.txt; echo 1006 >closed.txt; touch a.db;"
+    host.run("echo 1006 >closed.txt; touch a.db;"
              "drover table create orders --columns 'id INTEGER PRIMARY KEY' --shards 2 --rf 1 --node sqlite:a.db")
 
 
 def check(host):
     same(host.redis("DBSIZE"), ["0"])
+    same(host.run("seq 3 | drover table route orders -"), host.run("drover table route orders 1 2 3"))

@@ -3,4 +3,4 @@ qdrant.promote:
   required: [collection, storage]
   properties:
     default_shard_key: {<<: *id, description: the key that all shards get}
-    peer_check: {<<: *flag, description: refuse while another peer's address answers}
+    peer_check: {<<: *flag, description: refuse while another peer's address answers (default true)}

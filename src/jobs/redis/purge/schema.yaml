@@ -4,10 +4,10 @@ redis.purge:
   properties:
     <<: *ages
     keys: {<<: *texts, description: only these keys}
-    types: {type: array, items: {<<: *text, enum: [string, list, set, zset, hash, stream]}}
+    types: {type: array, description: only keys of these types, items: {<<: *text, enum: [string, list, set, zset, hash, stream]}}
 redis.expire:
   like: redis.purge
   required: [expire]
   properties:
     expire: {<<: *span, description: the first keys expire this long after the plan}
-    spread: {<<: *span, description: the last keys expire this much later}
+    spread: {<<: *span, description: the last keys expire this much later; by default a tenth of expire}

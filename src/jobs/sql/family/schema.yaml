@@ -7,8 +7,10 @@ sql.purge-family:
       <<: *closed
       description: instead of a table; chooses the matching rows in all tables
       required: [column, value]
-      properties: {column: *text, value: *id}
-    with_children: {<<: *flag, description: delete the rows that depend on the chosen ones}
+      properties:
+        column: {<<: *text, description: the column that names the tenant}
+        value: {<<: *id, description: the tenant}
+    with_children: {<<: *flag, description: delete the rows that depend on the chosen ones (default true)}
     skip_referenced: {<<: *flag, description: keep rows that are still referenced}
     cut_chain: {<<: *texts, description: columns that are set to NULL where they refer to a purged row}
     keep: {<<: *name_or_names, description: tables that must not change}
@@ -22,6 +24,6 @@ sql.purge-family:
           table: {<<: *text, description: the child table}
           column: {<<: *name_or_names, description: the child's columns}
           of: {<<: *text, description: the parent table}
-          references: {<<: *name_or_names, description: the parent's columns}
+          references: {<<: *name_or_names, description: the parent's columns; by default its primary key}
           when: {type: object, additionalProperties: *id, description: values of the child's other columns}
-          on_delete: {<<: *text, enum: [delete, set null, keep]}
+          on_delete: {<<: *text, enum: [delete, set null, keep], description: overrides a foreign key on the same columns (default delete)}

@@ -13,6 +13,7 @@ def prepare(host):
 
 
 def check(host):
+    same(host.request("POST", "/collections/books/points/count", {})["result"]["count"], 1)
     same(host.request("GET", "/collections/books/cluster")["result"]["shard_count"], 6)
     cluster = json.loads(host.run('curl -H "api-key: $(cat admin.token)" http://10.0.0.1:8350/cluster'))
     same(set(cluster["result"]["peers"]), {"1", "2"})

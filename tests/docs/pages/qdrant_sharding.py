@@ -1,12 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The folders are promoted and rolled back. A separate server answers the check and the verification."""
+"""A reshard and a promotion, both rolled back. The promoted folders are not those of the server that is verified."""
 import samples
 from harness import same
 
 
 def prepare(host):
     host.qdrant = samples.articles(host)
+    host.before = host.qdrant.points("articles")
     samples.stopped_peers(host)
+
+
+def check_reshard(host):
+    same((host.statuses(), host.qdrant.points("articles_live")), (["rolled back"], host.before))
+    same(host.qdrant.call("GET", "/collections")["collections"], [{"name": "articles"}])
 
 
 def restart_promoted(host):
@@ -20,4 +26,4 @@ def restart_promoted(host):
 
 
 def check(host):
-    same(host.statuses(), ["rolled back"] * 2)
+    same(host.statuses(), ["rolled back"] * 3)

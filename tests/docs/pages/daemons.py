@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A purge and its rollback through shared state, and the migration of a data folder."""
+"""A purge and its rollback through a daemon and through shared state, and the migration of a data folder."""
 import os
 
 import samples
@@ -10,7 +10,7 @@ from harness import same
 def prepare(host):
     samples.app_db(host)
     if reason := host.run(f"{SUPPORT}/s3_server.sh available || true").strip():
-        host.missing["drover"] = reason
+        host.missing["s3://"] = reason
 
 
 def servers(host):
@@ -25,5 +25,8 @@ def old_folder(host):
 
 
 def check(host):
-    os.environ["DROVER_STATE"] = "postgres://app@ops/shop"
-    same(sorted(host.statuses()), ["done", "rolled back"])
+    same((host.statuses(), host.run("jq .operation purge.json").strip()), (["rolled back"], "1"))
+    same(samples.sessions_left(host), 2000 if host.missing else 1992)
+    if not host.missing:
+        os.environ["DROVER_STATE"] = "postgres://app@ops/shop"
+        same(sorted(host.statuses()), ["done", "rolled back"])
