@@ -137,7 +137,11 @@ static json_t *config_schema(const json_t *parts)
             for (const char *const *key = route->sender_keys; *key != NULL; key++) {
                 (void)json_object_del(keys, *key);
             }
-            dr_json_put(&sections, route->config_key, closed_object(keys));
+            json_t *section = closed_object(keys);
+            dr_json_put(&section, "description",
+                        json_sprintf("enables %s %s, with the keys that all its jobs share",
+                                     route->method, route->path));
+            dr_json_put(&sections, route->config_key, section);
         }
     }
     dr_json_put(&schema, "properties", sections);
