@@ -50,11 +50,11 @@ static void add_parts(const struct selection_ranking *r, uint32_t from, uint32_t
     }
 }
 
-/* "drover_1, drover_2". `table` is empty or ends with a dot. */
-static void add_aliases(const char *table, uint32_t from, uint32_t upto, struct dr_str *out)
+/* "drover_1, drover_2", with `infix` before each number. */
+static void add_aliases(const char *infix, uint32_t from, uint32_t upto, struct dr_str *out)
 {
     for (uint32_t i = from; i < upto; i++) {
-        dr_str_addf(out, "%s%sdrover_%" PRIu32, i > from ? ", " : "", table, i);
+        dr_str_addf(out, "%sdrover_%s%" PRIu32, i > from ? ", " : "", infix, i);
     }
 }
 
@@ -156,34 +156,34 @@ static void add_comparison(const struct selection_ranking *r, struct dr_str *out
     dr_str_add(out, ")) IS TRUE");
 }
 
-/* The slice's rows; their parents with `by` of the cutoff; and for those with a tie, its key. Each
- * LIMIT keeps planners from merging a table into the join. */
-static void add_tables(const struct selection_ranking *r, const char *keys, struct dr_str *out)
+/* The slice's rows. The newest of each parent gets `by` of the cutoff, and in a tie also its key.
+ * Each LIMIT keeps planners from merging two tables, which would repeat the subqueries. */
+static void add_cutoffs(const struct selection_ranking *r, const char *keys, struct dr_str *out)
 {
-    const char *as = r->table->dialect == DR_SQL_POSTGRES ? "AS MATERIALIZED" : "AS";
-    dr_str_addf(out, "WITH drover_slice %s ", as);
-    add_columns(r, out);
-    dr_str_addf(out, " FROM %s WHERE %s LIMIT %d), drover_cutoff %s (SELECT drover_parent.*, ",
-                r->table->quoted, keys, INT32_MAX, as);
-    add_cutoff(r, r->by, "drover_parent", out);
-    dr_str_addf(out, " AS drover_%" PRIu32 " FROM (SELECT DISTINCT ", r->by);
-    add_aliases("", 0, r->by, out);
-    dr_str_addf(
-        out, " FROM drover_slice) drover_parent LIMIT %d), drover_tie %s (SELECT drover_cutoff.*",
-        INT32_MAX, as);
+    dr_str_add(out, "(SELECT drover_cut.*");
     for (uint32_t i = r->by + 1; i < r->count; i++) {
-        dr_str_add(out, ", ");
-        add_cutoff(r, i, "drover_cutoff", out);
-        dr_str_addf(out, " AS drover_%" PRIu32, i);
+        dr_str_addf(out, ", CASE WHEN drover_%" PRIu32 " >= drover_cut_%" PRIu32 " THEN ", r->by,
+                    r->by);
+        add_cutoff(r, i, "drover_cut", out);
+        dr_str_addf(out, " END AS drover_cut_%" PRIu32, i);
     }
-    dr_str_add(out, " FROM drover_cutoff WHERE (");
-    add_aliases("", 0, r->by + 1, out);
-    dr_str_add(out, ") IN (SELECT ");
-    add_aliases("", 0, r->by + 1, out);
-    dr_str_addf(out, " FROM drover_slice) LIMIT %d) ", INT32_MAX);
+    dr_str_add(out, " FROM (SELECT drover_slice.*, CASE WHEN drover_place = 1 THEN ");
+    add_cutoff(r, r->by, "drover_slice", out);
+    dr_str_addf(out, " END AS drover_cut_%" PRIu32 " FROM ", r->by);
+    add_columns(r, out);
+    dr_str_add(out, ", row_number() OVER (PARTITION BY ");
+    add_parts(r, 0, r->by, "", out);
+    dr_str_add(out, " ORDER BY ");
+    add_parts(r, r->by, r->by + 1, " DESC", out);
+    dr_str_addf(out,
+                ") AS drover_place FROM %s WHERE %s AND %s IS NOT NULL) drover_slice LIMIT %d) "
+                "drover_cut LIMIT %d)",
+                r->table->quoted, keys, r->part[r->by]->quoted, INT32_MAX, INT32_MAX);
 }
 
-/* The row's own values are looked up, so one that changes meanwhile stays. */
+/* A window hands the cutoff to the parent's other rows: PostgreSQL cannot see how many keys a slice
+ * has, and would do a join in quadratic time. The row's own values are looked up, so one that
+ * changes meanwhile stays. */
 void selection_add_outranked(const struct selection_ranking *r, const char *keys,
                              struct dr_str *out)
 {
@@ -193,22 +193,23 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
     }
     dr_str_add(out, "((");
     add_parts(r, 0, r->count, "", out);
-    dr_str_add(out, ") IN (");
-    add_tables(r, keys, out);
-    dr_str_add(out, "SELECT drover_slice.* FROM drover_slice");
-    for (int n = 0; n < 2; n++) {
-        const char *other = n == 0 ? "drover_cutoff" : "drover_tie";
-        dr_str_addf(out, " %sJOIN %s ON 1 = 1", n == 0 ? "" : "LEFT ", other);
-        for (uint32_t i = 0; i < r->by + (uint32_t)n; i++) {
-            dr_str_addf(out, " AND drover_slice.drover_%" PRIu32 " = %s.drover_%" PRIu32, i, other,
-                        i);
-        }
+    dr_str_add(out, ") IN (SELECT ");
+    add_aliases("", 0, r->count, out);
+    dr_str_add(out, " FROM (SELECT ");
+    add_aliases("", 0, r->count, out);
+    for (uint32_t i = r->by; i < r->count; i++) {
+        dr_str_addf(out, ", first_value(drover_cut_%" PRIu32 ") OVER (PARTITION BY ", i);
+        add_aliases("", 0, r->by, out);
+        dr_str_addf(out, " ORDER BY drover_place ROWS UNBOUNDED PRECEDING) AS drover_kept_%" PRIu32,
+                    i);
     }
-    dr_str_addf(out,
-                " WHERE drover_slice.drover_%" PRIu32 " < drover_cutoff.drover_%" PRIu32 " OR (",
+    dr_str_add(out, " FROM ");
+    add_cutoffs(r, keys, out);
+    dr_str_addf(out, " drover_cuts) drover_all WHERE drover_%" PRIu32 " < drover_kept_%" PRIu32,
                 r->by, r->by);
-    add_aliases("drover_slice.", r->by + 1, r->count, out);
+    dr_str_addf(out, " OR drover_%" PRIu32 " = drover_kept_%" PRIu32 " AND (", r->by, r->by);
+    add_aliases("", r->by + 1, r->count, out);
     dr_str_add(out, ") < (");
-    add_aliases("drover_tie.", r->by + 1, r->count, out);
+    add_aliases("kept_", r->by + 1, r->count, out);
     dr_str_add(out, "))) IS TRUE");
 }
