@@ -87,7 +87,7 @@ def a_long_list_of_keys_does_not_read_the_table(db):
         must(db.number("SELECT count(*) FROM listed") == 45000 and reads < 150000, (columns, reads))
 
 
-@case("postgres", long=SERVERS)
+@case("postgres", "mysql", long=SERVERS)
 def ages_of_a_few_tenants_use_their_index(db):
     create(db, "aged", "id int PRIMARY KEY, tenant int, at int", "n, n % 500, 1600000000 + n", 50000, "tenant, at")
     db.sql("CREATE INDEX aged_at ON aged (at);")
@@ -137,6 +137,14 @@ def the_newest_rows_of_a_partitioned_table_are_kept(db):
     purge(db, "parted", "--where", "public.parted.at <= 100", "--allow-scan")
     purge(db, "parted", "--keep-newest", "5", "--newest-by", "at", "--newest-per", "g")
     same(db.sql("SELECT min(at), count(*) FROM parted;").split(), ["951", "50"])
+
+
+@case("postgres")
+def an_expression_may_have_a_deep_plan(db):
+    create(db, "deep", "id int PRIMARY KEY, at int", "n, n", 2000, "at")
+    db.sql("CREATE TABLE due AS SELECT 100 AS at;")
+    purge(db, "deep", "--where", "at <= " + "(SELECT max(at) FROM due WHERE at <= " * 12 + "100" + ")" * 12)
+    same(db.number("SELECT count(*) FROM deep"), 1900)
 
 
 @case("mariadb", "postgres", long=ALL)

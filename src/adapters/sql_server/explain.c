@@ -25,6 +25,11 @@ static void make_query(struct dr_sql_script *q, const struct sql_store_walk *w,
         (void)sql_store_add_behind(q, w, &after, 0, &is_first);
     }
     sql_store_add_selection(q, w, &is_first);
+    /* For a forced index MySQL guesses one row for each range, unless there is a subquery. */
+    if (dr_sqldb_info(q->db)->is_mysql) {
+        sql_store_add_and(q, &is_first);
+        dr_str_add(&q->text, "EXISTS (SELECT 1)");
+    }
     sql_store_add_order(q, w, false);
     if (w->ref_count > 0) {
         dr_str_addf(&q->text, " LIMIT %d", SAMPLE_ROWS);
@@ -130,12 +135,15 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
                               struct dr_err *err)
 {
     struct reading *r = arg;
-    json_t *j = NULL;
     struct finding f = {0};
     if (count < 1 || v[0].type != DR_V_TEXT) {
         return DR_OK;
     }
-    DR_TRY(dr_json_parse("EXPLAIN", v[0].data, v[0].len, &j, err));
+    /* Subqueries nest deeper, and partitions take more bytes, than a user's JSON may. */
+    json_t *j = json_loadb(v[0].data, v[0].len, 0, NULL);
+    if (j == NULL) {
+        return dr_fail(err, DR_INPUT, "the server's answer to EXPLAIN is not JSON");
+    }
     read_plan(json_object_get(json_array_get(j, 0), "Plan"), &f);
     const char *name = r->walk->index == NULL ? NULL : r->walk->index->shown.name;
     /* A partitioned table is walked by the indexes of its partitions, which have other names. */
