@@ -12,8 +12,7 @@ struct lane {
     size_t count;
     dr_shard_work *work;
     void *arg;
-    const struct dr_sqldb_fence *fence;
-    const struct dr_sqldb_gate *gate;
+    struct dr_sqldb_guards guards;
     pthread_t thread;
     size_t at; /* the task that has failed, or `count` */
     uint32_t number;
@@ -25,8 +24,7 @@ struct lane {
 static void *run_lane(void *arg)
 {
     struct lane *l = arg;
-    dr_sqldb_set_fence(l->fence);
-    dr_sqldb_set_gate(l->gate);
+    dr_sqldb_set_guards(l->guards);
     for (; l->at < l->count; l->at++) {
         struct dr_shard_task *task = &l->task[l->at];
         if (task->lane == l->number && (l->rc = l->work(l->arg, task, &l->err)) != DR_OK) {
@@ -62,8 +60,7 @@ enum dr_code dr_shard_run_tasks(struct dr_shard_task *task, size_t count, dr_sha
                            .count = count,
                            .work = work,
                            .arg = arg,
-                           .fence = dr_sqldb_fence(),
-                           .gate = dr_sqldb_gate(),
+                           .guards = dr_sqldb_guards(),
                            .number = i};
         l->has_thread = i > 0 && pthread_create(&l->thread, NULL, run_lane, l) == 0;
     }

@@ -24,7 +24,7 @@ JOBS = {"expression": (("purge", "--where", DUE), 1000), "index": (("purge", "--
 FAULTS = ("store.sql.take.deleted@{}=kill", "erase.archived@{}=kill", "erase.before@{}=kill", "erase.after@{}=kill",
           "store.sql.erase.committed@{}=error", "store.sql.erase.committed@{}=kill", "store.sql.take.deleted@{}=error",
           "erase.archived@{}=error")
-CONNECTING = "erase.after@3=delay:150,erase.after@4=delay:50"  # time for the further connections to log in
+CONNECTING = "relay.connecting=error"  # the step waits until the further connections have logged in
 WRITER = rb"(?m)(?:^|\t *)(\d+)(?::LOG:  [^:]*: | Query\t| Execute\t)(?:SET STATEMENT .*? FOR )?(?:DELETE|UPDATE) "
 SLOWLY = ",".join(f"erase.after@{n}=delay:250" for n in range(8, 24))
 

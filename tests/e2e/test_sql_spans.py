@@ -187,7 +187,7 @@ class Trial:
 
     def run_to_a_limit(self, job):
         limit = self.draw.randrange(3 * self.batch // 2, len(self.selected))
-        self.run(*job, fault="erase.read=kill", code=KILLED)
+        self.run(*job, fault="worker.leased=kill", code=KILLED)
         self.db.drover("tune", "1", "--max-items", str(limit))
         self.run("run", 1, code=EARLY)
         same(self.count_done(), limit, "rows at --max-items")

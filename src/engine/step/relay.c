@@ -7,8 +7,9 @@
  * turn is simply rolled back. The brakes are asked before its commit, not before its DELETE. */
 #include <pthread.h>
 #include <string.h>
-#include <time.h>
 
+#include "base/clock.h"
+#include "base/fault.h"
 #include "engine/step/step_private.h"
 #include "sql/db/sqldb_fence.h"
 #include "store/legal_hold.h"
@@ -34,7 +35,8 @@ struct leg {
     struct relay *relay;
     enum leg_state state;
     pthread_t thread;
-    struct dr_store *store; /* NULL until its first take, which only connects */
+    struct dr_store *store;
+    bool is_connecting; /* its first take has no budget, and only reads the table's description */
     struct dr_range range;
     char *spec; /* of a slice, or NULL */
     uint64_t slice;
@@ -49,8 +51,7 @@ struct relay {
     pthread_mutex_t mutex; /* for the states */
     pthread_cond_t changed;
     const char *url;
-    const struct dr_sqldb_fence *fence;
-    const struct dr_sqldb_gate *gate;
+    struct dr_sqldb_guards guards;
     struct leg leg[2];
     struct leg *next;        /* has begun the next batch, or NULL */
     bool takes_slices_whole; /* so the next batch is known before this one is read */
@@ -76,14 +77,10 @@ static enum dr_code await_turn(void *arg, struct dr_err *err)
 {
     struct leg *l = arg;
     struct relay *r = l->relay;
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    const uint64_t ns = (uint64_t)until.tv_nsec + l->budget.ms_max * 1000000;
-    until = (struct timespec){until.tv_sec + (time_t)(ns / 1000000000), (long)(ns % 1000000000)};
+    const struct timespec until = dr_mono_deadline(l->budget.ms_max);
     set_state(l, LEG_WAITING);
     (void)pthread_mutex_lock(&r->mutex);
-    while (l->state == LEG_WAITING &&
-           pthread_cond_clockwait(&r->changed, &r->mutex, CLOCK_MONOTONIC, &until) == 0) {
+    while (l->state == LEG_WAITING && pthread_cond_timedwait(&r->changed, &r->mutex, &until) == 0) {
     }
     while (l->state == LEG_CLAIMED) {
         (void)pthread_cond_wait(&r->changed, &r->mutex);
@@ -97,8 +94,7 @@ static enum dr_code await_turn(void *arg, struct dr_err *err)
 static void *run_leg(void *arg)
 {
     struct leg *l = arg;
-    dr_sqldb_set_fence(l->relay->fence);
-    dr_sqldb_set_gate(l->relay->gate);
+    dr_sqldb_set_guards(l->relay->guards);
     l->rc = l->store != NULL ? DR_OK : dr_store_open(l->relay->url, &l->store, &l->err);
     if (l->rc == DR_OK) {
         l->rc = dr_store_take(l->store, &l->range, &l->take, &l->err);
@@ -109,36 +105,32 @@ static void *run_leg(void *arg)
 
 /* ---- the step's thread ---- */
 
-/* Waits until the leg has its batch or is over. True if it waits for a verdict from now on. */
-static bool claim(struct leg *l)
+/* Waits until the leg has come at least so far, and returns its state. */
+static enum leg_state await_state(struct leg *l, enum leg_state least)
 {
     (void)pthread_mutex_lock(&l->relay->mutex);
-    while (l->state == LEG_TAKING || l->state == LEG_CHANGING) {
+    while (l->state < least) {
         (void)pthread_cond_wait(&l->relay->changed, &l->relay->mutex);
     }
-    const bool is_claimed = l->state == LEG_WAITING || l->state == LEG_CLAIMED;
-    l->state = is_claimed ? LEG_CLAIMED : l->state;
+    const enum leg_state state = l->state;
     (void)pthread_mutex_unlock(&l->relay->mutex);
-    return is_claimed;
-}
-
-static bool await_reading(struct leg *l)
-{
-    (void)pthread_mutex_lock(&l->relay->mutex);
-    while (l->state == LEG_TAKING) {
-        (void)pthread_cond_wait(&l->relay->changed, &l->relay->mutex);
-    }
-    const bool is_read = l->state == LEG_CHANGING;
-    (void)pthread_mutex_unlock(&l->relay->mutex);
-    return is_read;
+    return state;
 }
 
 static enum leg_state state_of(struct leg *l)
 {
+    return await_state(l, LEG_IDLE);
+}
+
+/* Waits until the leg has its batch or is over. True if it waits for a verdict from now on. */
+static bool claim(struct leg *l)
+{
+    (void)await_state(l, LEG_WAITING);
     (void)pthread_mutex_lock(&l->relay->mutex);
-    const enum leg_state state = l->state;
+    const bool is_claimed = l->state == LEG_WAITING || l->state == LEG_CLAIMED;
+    l->state = is_claimed ? LEG_CLAIMED : l->state;
     (void)pthread_mutex_unlock(&l->relay->mutex);
-    return state;
+    return is_claimed;
 }
 
 /* The leg commits if the verdict is DR_OK. It is idle afterwards. */
@@ -153,6 +145,7 @@ static void finish(struct leg *l, enum dr_code verdict)
     }
     (void)pthread_join(l->thread, NULL);
     l->state = LEG_IDLE;
+    l->is_connecting = false;
 }
 
 static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_budget *budget)
@@ -180,16 +173,18 @@ static void create_relay(struct dr_step_run *run)
 {
     struct relay *r = run->relay = dr_calloc(1, sizeof *r);
     (void)pthread_mutex_init(&r->mutex, NULL);
-    (void)pthread_cond_init(&r->changed, NULL);
+    dr_mono_cond_init(&r->changed);
     r->url = run->lease->store_url;
-    r->fence = dr_sqldb_fence();
-    r->gate = dr_sqldb_gate();
+    r->guards = dr_sqldb_guards();
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
         l->relay = r;
         l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);
-        if (dr_batch_create(&l->take.batch, NULL) == DR_OK) {
-            (void)start(l, run, &(struct dr_budget){0});
-        }
+        l->is_connecting =
+            dr_batch_create(&l->take.batch, NULL) == DR_OK && start(l, run, &(struct dr_budget){0});
+    }
+    if (dr_fault_pass("relay.connecting", NULL) != DR_OK) { /* a test needs them from now on */
+        finish(&r->leg[0], DR_STOPPED);
+        finish(&r->leg[1], DR_STOPPED);
     }
 }
 
@@ -197,7 +192,7 @@ static void create_relay(struct dr_step_run *run)
 static struct leg *find_free(struct relay *r)
 {
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
-        if (state_of(l) == LEG_OVER && l->budget.items_max == 0) { /* it has connected */
+        if (l->is_connecting && state_of(l) == LEG_OVER) {
             finish(l, DR_STOPPED);
         }
         if (state_of(l) == LEG_IDLE && l->store != NULL) {
@@ -274,7 +269,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
         run->relay->next = NULL;
         if (run->relay->takes_slices_whole && take->budget->is_unbraked) {
             begin_next(run, take->budget, NULL);
-        } else if (take->budget->is_unbraked && await_reading(l)) {
+        } else if (take->budget->is_unbraked && await_state(l, LEG_CHANGING) == LEG_CHANGING) {
             begin_next(run, take->budget, l->take.batch->is_end ? NULL : &l->take.batch->after);
         }
         if (claim(l) && fits_turn(l, run, take)) {

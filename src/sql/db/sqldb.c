@@ -112,28 +112,33 @@ static void undo_transaction(struct dr_sqldb *db)
     }
 }
 
-static _Thread_local const struct dr_sqldb_gate *thread_gate;
+static _Thread_local struct dr_sqldb_guards thread_guards;
 
 void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate)
 {
-    thread_gate = gate;
+    thread_guards.gate = gate;
 }
 
-const struct dr_sqldb_gate *dr_sqldb_gate(void)
+struct dr_sqldb_guards dr_sqldb_guards(void)
 {
-    return thread_gate;
+    return thread_guards;
+}
+
+void dr_sqldb_set_guards(struct dr_sqldb_guards guards)
+{
+    thread_guards = guards;
 }
 
 static enum dr_code pass_gate(struct dr_sqldb *db, struct dr_err *err)
 {
-    const struct dr_sqldb_gate *gate = thread_gate;
+    const struct dr_sqldb_gate *gate = thread_guards.gate;
     if (gate == NULL || db->info.dialect == DR_SQL_SQLITE ||
         !dr_url_is_same_place(gate->url, db->url)) {
         return DR_OK;
     }
-    thread_gate = NULL; /* the check itself may connect again */
+    thread_guards.gate = NULL; /* the check itself may connect again */
     const enum dr_code rc = gate->check(gate->arg, db, err);
-    thread_gate = gate;
+    thread_guards.gate = gate;
     if (rc != DR_OK) {
         disconnect(db);
     }
@@ -536,16 +541,9 @@ enum dr_code dr_sqldb_run_with(struct dr_sqldb *db, const struct dr_sqldb_settin
     return rc;
 }
 
-static _Thread_local const struct dr_sqldb_fence *thread_fence;
-
 void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
 {
-    thread_fence = fence;
-}
-
-const struct dr_sqldb_fence *dr_sqldb_fence(void)
-{
-    return thread_fence;
+    thread_guards.fence = fence;
 }
 
 void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state)
@@ -571,7 +569,7 @@ enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err
 static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
 {
     char sql[96];
-    if (thread_fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
+    if (thread_guards.fence == NULL || db->has_idle_limit || db->info.dialect == DR_SQL_SQLITE) {
         return DR_OK;
     }
     (void)snprintf(sql, sizeof sql,
@@ -579,7 +577,7 @@ static enum dr_code limit_idling(struct dr_sqldb *db, struct dr_err *err)
                        ? "SET idle_in_transaction_session_timeout = '%us'"
                    : db->info.is_mysql ? "SET @drover_idle = @@wait_timeout, wait_timeout = %u"
                                        : "SET idle_transaction_timeout = %u",
-                   thread_fence->idle_s);
+                   thread_guards.fence->idle_s);
     enum dr_code rc = run_plain(db, sql, err);
     db->has_idle_limit = rc == DR_OK;
     return rc;
@@ -626,7 +624,8 @@ enum dr_code dr_sqldb_commit(struct dr_sqldb *db, struct dr_err *err)
         dr_sqldb_rollback(db);
         return rc;
     }
-    if (thread_fence != NULL && thread_fence->check(thread_fence->arg, err) != DR_OK) {
+    if (thread_guards.fence != NULL &&
+        thread_guards.fence->check(thread_guards.fence->arg, err) != DR_OK) {
         dr_sqldb_rollback(db);
         return DR_LOST;
     }

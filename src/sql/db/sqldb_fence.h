@@ -26,9 +26,13 @@ struct dr_sqldb_gate {
 };
 void dr_sqldb_set_gate(const struct dr_sqldb_gate *gate);
 
-/* Those of the calling thread, or NULL. For a thread that it starts and outlives. */
-const struct dr_sqldb_fence *dr_sqldb_fence(void);
-const struct dr_sqldb_gate *dr_sqldb_gate(void);
+/* A thread hands both to each thread that it starts and outlives. Either may be NULL. */
+struct dr_sqldb_guards {
+    const struct dr_sqldb_fence *fence;
+    const struct dr_sqldb_gate *gate;
+};
+struct dr_sqldb_guards dr_sqldb_guards(void);
+void dr_sqldb_set_guards(struct dr_sqldb_guards guards);
 
 /* Called before a transaction begins, and again before it commits. A failure rolls it back. */
 typedef enum dr_code (*dr_sqldb_watch_fn)(struct dr_sqldb *db, json_t *state, bool is_end,
