@@ -13,8 +13,20 @@ enum { COUNTED_PER_SELECTED = 11 }; /* enough to tell whether a tenth is selecte
 
 typedef void add_terms_fn(struct dr_sql_script *q, const struct sql_store_walk *w, bool *is_first);
 
-/* The two ends get a few seconds each. The last look may take as long as a count. */
-enum look { FROM_LAST, FROM_FIRST, ANYWHERE, LOOKS };
+/* The last look may take as long as a count. The others get a few seconds each. */
+enum look { PRUNED, FROM_LAST, FROM_FIRST, ANYWHERE, LOOKS };
+
+static bool is_at_end(enum look look)
+{
+    return look == FROM_LAST || look == FROM_FIRST;
+}
+
+/* A count of the table that stops at `most` rows. */
+static void add_short_count(struct dr_sql_script *q, const struct sql_store_table *t, uint64_t most)
+{
+    dr_str_addf(&q->text, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
+                t->from, most);
+}
 
 /* False if the server gave no answer. */
 static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
@@ -28,22 +40,22 @@ static bool ask(struct dr_sql_script *q, bool is_brief, int64_t *out)
 }
 
 /* At the ends, CASE keeps the server from estimating the terms, so that it follows the key and
- * stops at the first row. The last look leaves it free to use any index. */
+ * stops at the first row. The other looks leave it free to use any index. */
 static void write_look(struct dr_sql_script *q, const struct sql_store_walk *w, enum look look,
                        add_terms_fn *add_terms, bool is_negated)
 {
     const struct sql_store_table *t = w->table;
     bool is_first = false;
     dr_str_addf(&q->text, "SELECT 1 FROM %s WHERE %s(TRUE", t->from,
-                look != ANYWHERE ? "CASE WHEN "
-                : is_negated     ? "NOT "
-                                 : "");
+                is_at_end(look) ? "CASE WHEN "
+                : is_negated    ? "NOT "
+                                : "");
     add_terms(q, w, &is_first);
     dr_str_addc(&q->text, ')');
-    if (look != ANYWHERE) {
+    if (is_at_end(look)) {
         dr_str_addf(&q->text, " THEN 1 ELSE 0 END = %d", !is_negated);
     }
-    for (uint32_t k = 0; look != ANYWHERE && k < t->key_count; k++) {
+    for (uint32_t k = 0; is_at_end(look) && k < t->key_count; k++) {
         dr_str_addf(&q->text, "%s%s%s", k == 0 ? " ORDER BY " : ", ", t->column[t->key[k]].quoted,
                     look == FROM_LAST ? " DESC" : "");
     }
@@ -56,16 +68,15 @@ static enum dr_extent find_exception(struct sql_store *s, const struct sql_store
                                      add_terms_fn *add_terms, bool is_negated)
 {
     /* In the order of the key, PostgreSQL would read every partition that is selected whole. */
-    for (int i = w->table->is_partitioned ? -1 : 0; i < LOOKS; i++) {
-        const enum look look = i < 0 ? ANYWHERE : (enum look)i;
+    for (enum look look = w->table->is_partitioned ? PRUNED : FROM_LAST; look < LOOKS; look++) {
         int64_t found = 0;
         if (look == FROM_LAST && w->table->key_count == 0) {
             continue;
         }
         DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, NULL);
         write_look(&q, w, look, add_terms, is_negated);
-        const bool misses_nulls = look == ANYWHERE && is_negated;
-        if (ask(&q, i != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
+        const bool misses_nulls = !is_at_end(look) && is_negated;
+        if (ask(&q, look != ANYWHERE, &found) && (found != 0 || !misses_nulls)) {
             return found != 0 ? DR_EXTENT_PART : DR_EXTENT_ALL;
         }
     }
@@ -129,9 +140,8 @@ static enum dr_code estimate_total(struct sql_store *s, const struct sql_store_w
     const bool may_matter =
         is_scan && (!w->spec.drops_partitions || !dr_sql_is_many(c->rows_matched, rows));
     if (most > least && (rows < least || may_matter)) {
-        const uint64_t counted = dr_sql_count(
-            &q, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %" PRIu64 ") drover_first",
-            w->table->from, most);
+        add_short_count(&q, w->table, most);
+        const uint64_t counted = (uint64_t)dr_sql_send_number(&q);
         rows = counted < most || counted > rows ? counted : rows;
     }
     c->rows_total = rows > least ? rows : least;
@@ -149,8 +159,9 @@ enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_stor
         return count_all(s, w, c, err);
     }
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, w, err);
-    dr_str_addf(&q.text, "SELECT (SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first), ",
-                w->table->from, DR_SMALL_ITEMS_MAX + 1);
+    dr_str_add(&q.text, "SELECT (");
+    add_short_count(&q, w->table, DR_SMALL_ITEMS_MAX + 1);
+    dr_str_add(&q.text, "), ");
     struct sql_store_walk any_index = *w;
     any_index.index = NULL;
     sql_store_add_count(&q, &any_index, x, false);
@@ -170,8 +181,7 @@ void sql_store_probe_selected(struct sql_store *s, const struct sql_store_walk *
 {
     int64_t rows = 0;
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(s->db, NULL, NULL);
-    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d) drover_first",
-                w->table->from, DR_SMALL_ITEMS_MAX + 1);
+    add_short_count(&q, w->table, DR_SMALL_ITEMS_MAX + 1);
     const bool is_answered = ask(&q, false, &rows);
     const bool is_small = is_answered && rows <= DR_SMALL_ITEMS_MAX;
     /* The statistics include hidden rows, so they cannot show that this login sees any. */

@@ -29,6 +29,7 @@ struct taking {
     struct dr_take *take;
     uint64_t rows_max;   /* of the span */
     uint64_t unreturned; /* rows that were deleted without being returned */
+    bool locks_first;    /* it reads with SELECT ... FOR UPDATE, and changes the rows by key */
     bool returns_rows;
     uint32_t key_at[DR_KEY_PARTS_MAX]; /* among the returned columns */
     bool returns_key;                  /* in columns of its own, in front of the archived ones */
@@ -55,13 +56,6 @@ static bool is_plain(const struct sql_store_change *c)
            (s->is_pg || c->walk.spec.is_slice || !sql_store_has_subquery(&c->walk));
 }
 
-/* In InnoDB a DELETE also locks the rows that its subquery reads. */
-static bool locks_first(const struct sql_store_change *c)
-{
-    return c->range->mask != NULL || !sql_store_can_delete_first(c->store, c->table) ||
-           (!c->store->is_pg && sql_store_has_subquery(&c->walk));
-}
-
 /* A pass begins with a scan, because after the first one there is seldom anything left. The scan
  * also reports a damaged cursor. */
 static bool plan_take(struct taking *x)
@@ -74,6 +68,9 @@ static bool plan_take(struct taking *x)
     }
     x->rows_max = x->take->budget->items_max < INT32_MAX ? x->take->budget->items_max : INT32_MAX;
     x->is_inside = x->place.count == 0;
+    /* In InnoDB a DELETE also locks the rows that its subquery reads. */
+    x->locks_first = c->range->mask != NULL || !sql_store_can_delete_first(c->store, t) ||
+                     (!c->store->is_pg && sql_store_has_subquery(&c->walk));
     x->returns_rows = true;
     x->returns_key = !c->has_values;
     for (uint32_t k = 0; k < t->key_count; k++) {
@@ -183,7 +180,7 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
     struct sql_store_change *c = &x->change;
     bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
-    if (locks_first(c)) {
+    if (x->locks_first) {
         dr_str_add(&q.text, "SELECT ");
         add_returned(x, &q);
         sql_store_add_from(&q, &c->walk);
@@ -202,7 +199,7 @@ static enum dr_code take_span(struct taking *x, struct dr_err *err)
         sql_store_add_order(&q, &c->walk, false);
         dr_str_addf(&q.text, " LIMIT %" PRIu64, x->rows_max + 1);
     }
-    if (locks_first(c)) {
+    if (x->locks_first) {
         return dr_sql_each(&q, keep_row, x, " FOR UPDATE NOWAIT");
     }
     if (!x->returns_rows) {
@@ -244,7 +241,7 @@ static enum dr_code take_witnesses(struct taking *x, struct dr_err *err)
     const struct sql_store_change *c = &x->change;
     const uint64_t rows_max = x->rows_max;
     const struct dr_value end = x->end;
-    if (c->has_values || locks_first(c) || c->walk.spec.is_slice || !x->has_end ||
+    if (c->has_values || x->locks_first || c->walk.spec.is_slice || !x->has_end ||
         rows_max < UNRETURNED_MIN) {
         return DR_OK;
     }
@@ -330,7 +327,7 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
     if (!sql_store_place_write(&c->walk, &x->place, &batch->after)) {
         return DR_UNSUPPORTED;
     }
-    DR_TRY(locks_first(c) ? change_locked(x, err) : DR_OK);
+    DR_TRY(x->locks_first ? change_locked(x, err) : DR_OK);
     return batch->is_end
                ? dr_sql_sight_check_spec(c->store->db, c->table->described, c->range->spec, err)
                : DR_OK;

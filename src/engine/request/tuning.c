@@ -30,7 +30,7 @@ void dr_tuning_default(struct dr_tuning *t)
         .batch_items_min = 1,
         .batch_items_max = 10000,
         .batch_bytes_max = UINT64_C(8) * 1024 * 1024,
-        .batch_target_ms = 500,
+        .batch_target_ms = DR_BATCH_TARGET_MS_USUAL,
         .per_node = 1,
     };
 }

@@ -25,6 +25,8 @@ struct dr_quiet {
     uint16_t upto_min; /* 1..1440; <= from_min: ends on the next day */
 };
 
+enum { DR_BATCH_TARGET_MS_USUAL = 500 };
+
 struct dr_tuning {
     uint64_t rate_items_s;    /* 0: no limit; over the whole operation */
     uint64_t batch_items_min; /* default 1 */

@@ -50,12 +50,10 @@ uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
     return clamp_items(is_probing(p) ? probe : items, t);
 }
 
-/* Whoever has set a target, or tiny batches, has decided how long a batch may take. */
+/* Whoever has changed the target, or tiny batches, has decided how long a batch may take. */
 void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients)
 {
-    struct dr_tuning usual;
-    dr_tuning_default(&usual);
-    const bool holds_back = has_clients && t->batch_target_ms == usual.batch_target_ms &&
+    const bool holds_back = has_clients && t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL &&
                             t->batch_items_max >= HELD_ITEMS_FEW;
     if (holds_back && !p->is_holding_back) {
         p->items = p->items > 0 && p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
