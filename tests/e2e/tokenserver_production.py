@@ -47,7 +47,7 @@ def case_slots_return_to_their_own_nodes():
 
 
 def case_documented_grants_are_enough():
-    manual = pathlib.Path(__file__).resolve().parents[2] / "docs" / "tokenserver-deployment.md"
+    manual = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/tokenserver.md"
     *grants, for_slots = (line for line in manual.read_text().splitlines() if line.startswith("GRANT "))
     as_admin(f"CREATE USER purger {'PASSWORD' if KIND == 'postgres' else 'IDENTIFIED BY'} 'pw';" + "".join(grants))
     url = w.db.url.replace(f"drover:{w.db.password_url}", "purger:pw")

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""PostgreSQL with one table."""
+"""PostgreSQL and MariaDB, each with 100 sessions and an administrator."""
+import samples
 import servers
 from harness import same
 
 
 def prepare(host):
-    host.db = servers.postgres(host, "db")
-    host.db.sql("CREATE TABLE sessions (id int PRIMARY KEY); INSERT INTO sessions SELECT generate_series(1, 100);")
+    host.postgres, host.maria = samples.shop(host), servers.mariadb(host, "maria")
+    host.maria.sql("""CREATE USER admin; GRANT ALL ON *.* TO admin WITH GRANT OPTION;
+        CREATE TABLE sessions (id INT PRIMARY KEY, expires DATETIME, KEY (expires));
+        INSERT INTO sessions SELECT seq, NOW() + INTERVAL IF(seq % 2, 2, -2) DAY FROM seq_1_to_100;""")
 
 
 def check(host):
-    same(host.db.number("SELECT count(*) FROM sessions"), 100)
+    same([(op["status"], op["items"]["undone"]) for op in host.operations()], [("rolled back", 50)] * 2)

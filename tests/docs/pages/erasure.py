@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One of three customers is erased and comes back, and then two are erased."""
+"""One of three customers is erased and comes back. Then two are erased for good, and again after a restore."""
+import re
+
 import servers
 from harness import same
 
@@ -13,6 +15,7 @@ def prepare(host):
         INSERT INTO users VALUES (1, 'ann@example.com'), (2, 'bob@example.com'), (3, 'eve@example.com');
         INSERT INTO orders SELECT n, n % 3 + 1 FROM generate_series(1, 6) n;
         INSERT INTO invoices SELECT id, user_id, 'name' FROM orders;""")
+    host.run("pg_dump -h db -U app --clean shop >backup.sql")
     host.redis("MSET user:1 a session:1:a b session:11:a c")
 
 
@@ -22,6 +25,24 @@ def full_map(host, text):
     assert "places.carts" in host.run("drover subject find --map full.yaml email=eve@example.com", code=5)
 
 
+def add_suppliers(host):
+    """First decides the draft's review, which is about the polymorphic reference."""
+    draft = re.sub(r" +review: >-\n( {10}.*\n)+", "", host.run("cat draft.yaml"))
+    host.write("draft.yaml", draft + "  audit_log: {store: db, find: {actor_id: users.id}, when: {actor_type: User}}\n")
+    host.db.sql("CREATE TABLE suppliers (id int PRIMARY KEY, phone text);")
+
+
+def erasures_of_ann(host, folder):
+    return [row["state"] for row in host.json(f"--data {folder} subject list email=ann@example.com")["erasures"]]
+
+
+def restore_backup(host):
+    same(erasures_of_ann(host, "drover-data"), ["final"])
+    host.run("psql -h db -U app -v ON_ERROR_STOP=1 shop <backup.sql")
+    same(host.db.number("SELECT count(*) FROM users"), 3)
+
+
 def check(host):
     same([host.db.number(f"SELECT count(*) FROM {table}") for table in ("users", "orders", "invoices")], [1, 2, 6])
     same(host.redis("DBSIZE"), ["1"])
+    assert "final" in erasures_of_ann(host, "new-folder")

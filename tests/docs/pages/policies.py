@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Old sessions go, and after the approval those of ten days ago too."""
+"""Old sessions go, and after the approval those of ten days ago too. The report counts them all."""
 import samples
 from harness import same
 
@@ -17,3 +17,5 @@ def add_sessions(host):
 def check(host):
     same(host.db.number("SELECT count(*) FROM sessions WHERE expires < now() - interval '7 days'"), 0)
     same(host.db.number("SELECT least(count(*), 1) FROM sessions"), 1)
+    same(host.json("policy report")["totals"]["items"], 100 - host.db.number("SELECT count(*) FROM sessions"))
+    host.run("grep -q old-sessions retention.html")
