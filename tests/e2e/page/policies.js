@@ -111,6 +111,10 @@ await travel({
     await daemon.ask(route('old-sessions', 'run'), {});
     await ended('old-sessions', 'waiting');
     assert.equal((await daemon.ask(route('old-sessions', 'approve'), {approval: 'stale'})).status, 409);
+    const {issues, warnings} = await daemon.json('/health');
+    const adviceOn = type => [...issues, ...warnings].find(finding => finding.type === type).advice;
+    assert.match(adviceOn('waiting_policies'), /drover policy approve old-sessions /);
+    assert.match(adviceOn('failed_policies'), /drover policy run POLICY /); // this name would need quotes in a shell
     writeFile('policies: [');
     await until(async () => (await daemon.json('/policies')).file.error);
     await visit('');
