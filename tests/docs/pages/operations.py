@@ -17,7 +17,7 @@ def names_in(header):
 def check_night(host):
     same((host.statuses(), samples.sessions_left(host), host.output), (["rolled back", "done"], 1900, ""))
     report = json.loads(host.run("cat last-purge.json"))
-    same(set(host.page.keys("Reports")) - set(report) - set(host.json("report 1")), set())
+    same(set(host.page.keys("Reports")) - set(report), set())
 
 
 def check(host):
