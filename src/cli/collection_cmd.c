@@ -99,7 +99,8 @@ static enum dr_code add_number(const struct dr_cli *c, const char *option, const
         return DR_OK;
     }
     if (n == 0 || n > UINT32_MAX) {
-        return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u", option, UINT32_MAX);
+        return dr_fail(err, DR_USAGE, "--%s must be a number from 1 to %u",
+                       dr_option_shown(dr_option_find(c->command->options, option)), UINT32_MAX);
     }
     return dr_json_set(body, key, json_integer((json_int_t)n), err);
 }

@@ -53,7 +53,7 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
     if (url == NULL || !dr_args_has(c->args, "reason")) {
         return dr_fail(err, DR_USAGE,
                        "drover legal-hold add needs --%s; see drover help legal-hold add",
-                       url == NULL ? "url" : "reason");
+                       url == NULL ? "url" : "note");
     }
     if (c->served != NULL && dr_url_is_relative(url)) {
         return dr_fail(err, DR_USAGE, "with a daemon, --url needs an absolute path on its machine");
@@ -81,10 +81,9 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_err *err)
     const bool is_new = dr_cli_queue(c, true, &(struct dr_err){0}) == DR_NOT_FOUND;
     DR_TRY(dr_cli_queue(c, false, err));
     if (is_new) {
-        dr_cli_say(c,
-                   "warning: this command has created the state in %s; jobs with another --data "
-                   "or --state do not obey its holds",
-                   dr_queue_place(c->queue));
+        dr_cli_warn("this command has created the state in %s; jobs with another --data "
+                    "or --state do not obey its holds",
+                    dr_queue_place(c->queue));
     }
     return DR_OK;
 }

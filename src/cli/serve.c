@@ -224,7 +224,8 @@ static enum dr_code check_options(const struct dr_cli *c, uint64_t threads, stru
                        "instead, as in read+rows:NAME:TOKEN");
     }
     if (dr_args_has(c->args, "no-catalog") && given != NULL) {
-        return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog", given);
+        return dr_fail(err, DR_USAGE, "--%s cannot be used with --no-catalog",
+                       dr_option_shown(dr_option_find(c->command->options, given)));
     }
     return check_peer_options(c->args, err);
 }

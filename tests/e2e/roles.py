@@ -94,7 +94,8 @@ def purge(url, **more):
 def every_option(folder, local):
     completion = folder.run("completion", "bash").stdout
     commands = re.findall(r"' ([a-z0-9 -]+) -'\) REPLY='(.+)'", completion)
-    aliases, walked = ("--clusters", "--groups", "--collection"), 0
+    marked_as = {"--note": "--reason", "--rollback": "--now", "--to-step": "--to", "--history": "--state"}
+    walked = 0
     with daemon(folder) as caller:
         for name, options in commands:
             if name in local or "--idempotency-key" in options \
@@ -104,8 +105,9 @@ def every_option(folder, local):
             words = name.split() + ["9"] * len(re.sub(r"\[.*?\]", "", usage).split())
             words += ["--dry-run"] * (name == "cleanup")
             roles = [role for role in ROLES if not caller.denies(role, "/commands", {"arguments": words})]
-            for option in set(options.split()) - {*aliases, *words}:
-                touches, needed = (MARKS["command"] | MARKS.get(name, {})).get(option[2:], (None, None))
+            for option in set(options.split()) - set(words):
+                marks = MARKS["command"] | MARKS.get(name, {})
+                touches, needed = marks.get(marked_as.get(option, option)[2:], (None, None))
                 assert touches, f"mark {option} of {name} in marks.txt"
                 assert f"' {name} {option}') REPLY='@files'" not in completion or touches != "nothing", (name, option)
                 value = ["{}" if option == "--filter" else "7"] * (f"' {name} {option}')" in completion)

@@ -168,6 +168,7 @@ def one_name_is_shown_and_the_old_one_works(s):
         for name in old, shown:
             same(s.run(command, name, *value, "--help").stderr, "")
     assert "archive restore" not in s.run("help all").stdout + completion
+    assert "--note" in s.run("legal-hold add h --url sqlite:app.db", code=USAGE).stderr
     plans = [s.json(PURGE, "id > 0", "-n", *words.split())["hash"] for words in
              ("--whole-table --key id --dest sqlite:old.db --dest-table t",
               "--allow-all --order-by id --dest sqlite:old.db --into t")]

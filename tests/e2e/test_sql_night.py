@@ -117,7 +117,8 @@ def analyze_refreshes_the_statistics_of_every_purged_table(db):
 
 @case(*ALL)
 def the_summary_says_what_is_free_and_what_gives_it_back(db):
-    db.fill("wide", "id int PRIMARY KEY, body text", f"n, '{'x' * 1500}'", 2700)
+    db.fill("wide", "id int PRIMARY KEY, body text", f"n, '{'x' * 1500}'", 900)
+    db.sql("INSERT INTO wide SELECT id + 900, body FROM wide; INSERT INTO wide SELECT id + 1800, body FROM wide;")
     analyze_by_hand(db, "wide")
     said = db.purge("wide", "id <= 1800")
     assert {"sqlite": "VACUUM", "postgres": "VACUUM FULL", "mariadb": "OPTIMIZE TABLE"}[db.dialect] in said

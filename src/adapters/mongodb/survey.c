@@ -166,8 +166,7 @@ static const char *why_not(const struct mongodb_store *s, const bson_t *indexes)
         return mongodb_dialect(s)->deletes_from_time_series
                    ? "a time series is deleted only with --time-series"
                    : "a time series deletes no single documents before MongoDB 7.0; drop it, or "
-                     "let "
-                     "it expire (collMod expireAfterSeconds)";
+                     "let it expire (collMod expireAfterSeconds)";
     case MONGODB_CAPPED:
         return !mongodb_dialect(s)->deletes_from_capped
                    ? "a capped collection deletes no documents before MongoDB 5.0.7; drop it"

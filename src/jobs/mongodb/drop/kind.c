@@ -5,6 +5,7 @@
 #include <text/jobs/mongodb/drop/schema.yaml.h>
 
 #include "base/mem.h"
+#include "base/words.h"
 #include "engine/option_shared.h"
 #include "jobs/mongodb/drop/config.h"
 
@@ -70,14 +71,12 @@ static bool is_given(const struct dr_draft *d, const char *option)
 static enum dr_code read_file(struct dr_draft *d, const char *path, struct dr_mongodb_order *o,
                               struct dr_err *err)
 {
-    static const char *const file_only[] = {
-        "url",        "database",        "collection",      "filter",          "config-uri",
-        "status-uri", "config-database", "status-database", "rebalance-check", "write-concern",
-    };
-    for (size_t i = 0; i < sizeof file_only / sizeof file_only[0]; i++) {
-        if (is_given(d, file_only[i])) {
+    static const char file_only[] = "url database collection filter config-uri status-uri "
+                                    "config-database status-database rebalance-check write-concern";
+    for (const struct dr_option *option = options; option->name != NULL; option++) {
+        if (dr_is_listed(option->name, file_only) && is_given(d, option->name)) {
             return dr_fail(err, DR_USAGE, "--%s: with --config this is a key of the file",
-                           file_only[i]);
+                           dr_option_shown(option));
         }
     }
     if (is_given(d, "live") && d->is_dry_run) {

@@ -63,17 +63,16 @@ const struct dr_option dr_sql_purge_keys[] = {
 };
 
 /* Columns of the key: repeated, or in one value with commas between. */
-static enum dr_code add_columns(const char *option, const char *text, json_t *list,
-                                struct dr_err *err)
+static enum dr_code add_columns(const char *text, json_t *list, struct dr_err *err)
 {
     const char *at = text;
     for (;;) {
         size_t bytes = strcspn(at, ",");
         if (bytes == 0) {
-            return dr_fail(err, DR_USAGE, "--%s: an empty name in \"%.80s\"", option, text);
+            return dr_fail(err, DR_USAGE, "--order-by: an empty name in \"%.80s\"", text);
         }
         if (json_array_append_new(list, json_stringn(at, bytes)) != 0) {
-            return dr_fail(err, DR_INPUT, "--%s: not valid UTF-8", option);
+            return dr_fail(err, DR_INPUT, "--order-by: not valid UTF-8");
         }
         if (at[bytes] == '\0') {
             return DR_OK;
@@ -119,7 +118,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     json_t *columns = json_array();
     DR_TRY(dr_json_set(d->job, "key", columns, err));
     for (size_t i = 0; i < json_array_size(values); i++) {
-        DR_TRY(add_columns(option, json_string_value(json_array_get(values, i)), columns, err));
+        DR_TRY(add_columns(json_string_value(json_array_get(values, i)), columns, err));
     }
     return DR_OK;
 }
