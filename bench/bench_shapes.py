@@ -52,6 +52,7 @@ def settle(db: Database) -> None:
 def contest(job: shapes.Job, program: str, rounds: int) -> None:
     peaks: list[int] = []
     contestants: dict[str, Callable[[], None]] = {"script": job.run_script,
+                                                  "checked": lambda: job.run_script(is_checked=True),
                                                   "drover": lambda: peaks.append(run_drover(program, job))}
     if job.db.kind == "mariadb" and job.shape.job in ("age", "tenants") and shutil.which("pt-archiver"):
         contestants["pt-archiver"] = lambda: run_pt_archiver(job)
@@ -70,7 +71,8 @@ def contest(job: shapes.Job, program: str, rounds: int) -> None:
     took = {name: statistics.median(found) for name, found in seconds.items()}
     other = f"{took['pt-archiver'] / took['drover']:.2f}" if "pt-archiver" in took else ""
     print(f"{job.shape.name:26} {job.count:9} {took['script']:9.2f} {took['drover']:9.2f}"
-          f" {took['script'] / took['drover']:10.2f} {other:>15} {max(peaks):4}", flush=True)
+          f" {took['script'] / took['drover']:10.2f} {took['script'] / took['checked']:15.2f} {other:>15}"
+          f" {max(peaks):4}", flush=True)
 
 
 def time_empty_night(db: Database, program: str, folder: str) -> None:
@@ -93,7 +95,7 @@ def measure(kind: str, args: argparse.Namespace) -> None:
         for key in ("integer", "uuid"):
             shapes.fill(db, key, args.rows)
         print(f"{f'{kind}, {args.rows} rows':26} {'rows':>9} {'script, s':>9} {'drover, s':>9} {'of script':>10}"
-              f" {'of pt-archiver':>15} {'MiB':>4}")
+              f" {'checked script':>15} {'of pt-archiver':>15} {'MiB':>4}")
         time_empty_night(db, args.drover, folder)
         for shape in shapes.SHAPES:
             if not args.shape or shape.name in args.shape:

@@ -4,7 +4,7 @@ rows a transaction through the best index, the rows synced to a file, then the c
 import contextlib
 import dataclasses
 import os
-from typing import Any, BinaryIO, Callable, Iterator
+from typing import Any, BinaryIO, Callable, Iterable, Iterator
 
 import MySQLdb  # type: ignore[import]
 import psycopg2  # type: ignore[import]
@@ -86,11 +86,16 @@ class Job:
         """What all contestants must agree on."""
         return str(self.db.sql("SELECT count(*), count(body), sum(account), sum(length(who)), min(at) FROM t;"))
 
-    def run_script(self) -> None:
+    def run_script(self, is_checked: bool = False) -> None:
+        """`is_checked` adds the least that a plan and a verification must ask."""
         with open(os.path.join(self.folder, "rows.tsv"), "wb") as out, contextlib.closing(connect(self.db)) as link:
-            script = (PostgresScript if self.db.dialect == "postgres" else InnoDbScript)(self, link, out)
+            script = (PostgresScript if self.db.dialect == "postgres" else InnoDbScript)(self, link, out, is_checked)
             work: Callable[[], None] = getattr(script, self.shape.job)
+            due = [self.where + " AND body IS NOT NULL" * (self.shape.job == "mask")]
+            due *= self.shape.job not in ("keys", "newest")
+            script.count(due)
             work()
+            script.count(due)
 
 
 def connect(db: Database) -> Any:
@@ -101,21 +106,31 @@ def connect(db: Database) -> Any:
 
 
 class Script:
-    def __init__(self, job: Job, link: Any, out: BinaryIO):
-        self.job, self.link, self.cursor, self.out = job, link, link.cursor(), out
+    def __init__(self, job: Job, link: Any, out: BinaryIO, is_checked: bool):
+        self.job, self.link, self.cursor, self.out, self.is_checked = job, link, link.cursor(), out, is_checked
+
+    def count(self, conditions: Iterable[str]) -> None:
+        for condition in conditions if self.is_checked else ():
+            self.cursor.execute(f"SELECT count(*) FROM t WHERE {condition}")
 
     def commit(self) -> None:
         self.out.flush()
         os.fdatasync(self.out.fileno())
         self.link.commit()
 
+    def listed(self, keys: list[str]) -> str:
+        raise NotImplementedError
+
     def delete_keys(self, keys: list[str]) -> None:
         raise NotImplementedError
 
     def delete_listed(self, keys: list[str]) -> None:
-        for at in range(0, len(keys), BATCH):
-            self.delete_keys(keys[at:at + BATCH])
+        batches = [keys[at:at + BATCH] for at in range(0, len(keys), BATCH)]
+        self.count(map(self.listed, batches if self.job.shape.job == "keys" else []))
+        for batch in batches:
+            self.delete_keys(batch)
             self.commit()
+        self.count(map(self.listed, batches))
 
     def keys(self) -> None:
         with open(self.job.keys_path, encoding="ascii") as f:
@@ -156,8 +171,11 @@ class PostgresScript(Script):
                            f" ORDER BY {self.job.order} LIMIT {BATCH})) RETURNING *"):
             self.commit()
 
+    def listed(self, keys: list[str]) -> str:
+        return f"id = ANY ('{{{','.join(keys)}}}')"
+
     def delete_keys(self, keys: list[str]) -> None:
-        self.archive(f"DELETE FROM t WHERE id = ANY ('{{{','.join(keys)}}}') RETURNING *")
+        self.archive(f"DELETE FROM t WHERE {self.listed(keys)} RETURNING *")
 
     def mask(self) -> None:
         for span in self.spans():
