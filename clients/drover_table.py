@@ -6,7 +6,7 @@
     users.write(7, "INSERT INTO {shard} VALUES (%s, %s) ON CONFLICT (id) DO UPDATE SET v = excluded.v", (7, "x"))
     users.read(7, "SELECT v FROM {shard} WHERE id = %s", (7,))
 
-Use one Table per thread. docs/sharded-tables.md describes the protocol.
+Use one Table per thread. docs/guides/sharding.md describes the protocol.
 """
 import contextlib
 import json

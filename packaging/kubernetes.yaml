@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Three daemons that keep nothing on disk, and a nightly job that is sent to them. The state is in PostgreSQL, and
-# the archives are encrypted in S3. Make the secrets, and fill in the image, the addresses and the job: docs/install.md.
+# the archives are encrypted in S3. Make the secrets, and fill in the image, the addresses and the job: docs/operating/install.md.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: drover}

@@ -30,7 +30,7 @@ bool dr_rest_refuse_missing(struct dr_call *c, const char *path)
             char text[DR_CATALOG_API_TEXT_BYTES];
             (void)snprintf(text, sizeof text,
                            "Not implemented: drover does not support %s; it stores points and "
-                           "finds them by id (see docs/points.md)",
+                           "finds them by id (see docs/guides/collections.md)",
                            missing[i].feature);
             dr_rest_fail(c, MHD_HTTP_NOT_IMPLEMENTED, text);
             return true;

@@ -133,10 +133,10 @@ static int admit(struct slot *s, struct dr_grpc_outcome *out)
         dr_copy_text(out->text, sizeof out->text, "Forbidden: " API_FOREIGN_HOST);
     } else if (s->method == NULL) {
         out->status = GRPC_STATUS_UNIMPLEMENTED;
-        (void)snprintf(
-            out->text, sizeof out->text,
-            "there is no call %s: drover stores points and finds them by id (see docs/points.md)",
-            s->name);
+        (void)snprintf(out->text, sizeof out->text,
+                       "there is no call %s: drover stores points and finds them by id (see "
+                       "docs/guides/collections.md)",
+                       s->name);
     } else if (s->method->role != DR_ROLE_NONE && role == DR_ROLE_NONE) {
         out->status = GRPC_STATUS_UNAUTHENTICATED;
         dr_copy_text(out->text, sizeof out->text, "a valid token is needed: send api-key");

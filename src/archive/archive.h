@@ -2,8 +2,8 @@
 /* The archive: what a batch is about to erase, kept so that it can be put back.
  *
  * Each step appends to one segment. A frame is one batch with its schema; frames are numbered from
- * 0. What became of a frame's items is noted after it, and takes no number. docs/archive-format.md
- * has the bytes. All calls block. One thread per handle.
+ * 0. What became of a frame's items is noted after it, and takes no number.
+ * docs/reference/archive-format.md has the bytes. All calls block. One thread per handle.
  *
  * DR_CONFLICT always means that the segment belongs to another operation, step or installation.
  * Nothing of it is read, changed or removed then. DR_UNSUPPORTED is a newer format.
@@ -59,7 +59,7 @@ struct dr_archive_frame {
 struct dr_archive_summary {
     uint64_t frames, items;  /* damaged ones included, as far as they are known */
     uint64_t bytes;          /* without torn_bytes */
-    uint64_t checksum;       /* of those bytes; see docs/archive-format.md */
+    uint64_t checksum;       /* of those bytes; see docs/reference/archive-format.md */
     uint64_t known_checksum; /* of the acknowledged bytes */
     uint64_t torn_bytes;     /* an unfinished write at the end, which is not damage */
     uint64_t damaged_frames;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The inside of a segment, for archive/ and its subfolders. docs/archive-format.md has the bytes.
+/* The inside of a segment, for archive/ and its subfolders. docs/reference/archive-format.md has
+ * the bytes.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Documents that people write, in YAML or JSON: their values as json_t, and the line of each key.
- * docs/values.md describes the accepted YAML. A document is used by one thread at a time. Policies,
- * jobs, maps and the configuration are loaded through engine/schema/schema.h. */
+ * docs/reference/values.md describes the accepted YAML. A document is used by one thread at a time.
+ * Policies, jobs, maps and the configuration are loaded through engine/schema/schema.h. */
 #pragma once
 
 #include "base/json.h"

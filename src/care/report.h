@@ -12,7 +12,7 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
-/* As JSON, see docs/operations.md. Only reads the queue. Release with json_decref. */
+/* As JSON, see docs/operating/operations.md. Only reads the queue. Release with json_decref. */
 DR_MUST enum dr_code dr_report_op(struct dr_queue *q, int64_t op_id, json_t **out,
                                   struct dr_err *err);
 /* Of a dry run that took `took_ms`. */

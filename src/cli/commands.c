@@ -308,13 +308,14 @@ static const struct dr_command start_commands[] = {
      "Works until nothing is left to do or, with --forever, until it is interrupted.", work_options,
      .action = dr_cli_work, .reach.why_local = "it does the work in this process"},
     {"serve", "", 0, 0, "run as a daemon with an HTTP API and a web page",
-     "Runs all queued operations and serves the HTTP API (docs/http-api.md). SIGTERM or Ctrl-C "
+     "Runs all queued operations and serves the HTTP API (docs/reference/http-api.md). SIGTERM or "
+     "Ctrl-C "
      "ends it after the current batch. Each line of the tokens file is ROLE:TOKEN or "
      "ROLE:NAME:TOKEN, with the role read, operate or admin. Only a role with +rows, such as "
      "read+rows, may read archived rows. The file must be readable only by its "
      "owner. Without tokens the daemon answers only for localhost, loopback addresses, the host of "
      "--api-url and the names of --allow-host. The daemon also keeps the catalog of collections "
-     "(docs/catalog.md), alone or, with "
+     "(docs/guides/collections.md), alone or, with "
      "--raft-listen, in a cluster.",
      serve_options, .action = dr_cli_serve, .reach.why_local = "it starts a daemon"},
     {"collection list", "", 0, 0, "list the collections of a daemon's catalog",
@@ -333,7 +334,7 @@ static const struct dr_command start_commands[] = {
     {"collection promote", "NAME", 1, 1, "change from auto to custom sharding, permanently",
      "All shards get the default shard key; no point moves. Asks for the name first. Repeating it "
      "with the same key changes nothing. It can be reversed only by hand "
-     "(docs/promotion-rollback.md).",
+     "(docs/guides/collections.md).",
      collection_promote_options, .action = dr_cli_collection_promote, .reach.way = DR_WAY_ROUTE},
     {"collection route", "NAME ID...", 2, DR_ARGS_WORDS_MAX,
      "show which shard and peers hold these ids",
@@ -395,12 +396,12 @@ static const struct dr_command other_commands[] = {
     {"state migrate", "", 0, 0, "move a data folder into shared state",
      "Copies the operations, their history, the audit log and the certificates to --state, and the "
      "archives to --archive. Passwords stay behind. Afterwards the folder's queue is closed, so "
-     "nothing runs twice. It can be interrupted and repeated (docs/shared-state.md).",
+     "nothing runs twice. It can be interrupted and repeated (docs/operating/daemons.md).",
      migrate_options, .action = dr_cli_state_migrate,
      .reach.why_local = "it reads a data folder on this machine"},
     {"policy check", "[FILE]", 0, 1, "find the mistakes in a policy file",
      "Needs no store and no data folder, so it suits CI. Prints each mistake with its file, line "
-     "and key, and then exits with 4 (docs/policies.md).",
+     "and key, and then exits with 4 (docs/guides/policies.md).",
      no_options, .action = dr_cli_policy_check,
      .reach.why_local = "it reads a file on this machine"},
     {"policy plan", "[NAME...]", 0, DR_POLICIES_MAX, "show what each policy would delete now",
@@ -432,15 +433,16 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_policy_reject, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"policy report", "", 0, 0, "write a printable report for an auditor",
      "Says what each policy keeps and for how long, whether it ran, what it removed, and which "
-     "approvals and legal holds there were. The report is one HTML page (docs/policy-report.md).",
+     "approvals and legal holds there were. The report is one HTML page (docs/guides/policies.md).",
      policy_report_options, .action = dr_cli_policy_report,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"daemons", "", 0, 0, "list the daemons that share the state",
      "Shows each one's host and version, when it was last seen, whether it is the leader, and the "
-     "operations that it owns (docs/daemons.md).",
+     "operations that it owns (docs/operating/daemons.md).",
      no_options, .action = dr_cli_daemons, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"health", "", 0, 0, "find problems and suggest remedies",
-     "Checks the queue, the workers and the nodes of sharded tables (docs/health.md). Exits with "
+     "Checks the queue, the workers and the nodes of sharded tables "
+     "(docs/operating/troubleshooting.md). Exits with "
      "13 if there is an issue.",
      health_options, .action = dr_cli_health, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
@@ -469,7 +471,7 @@ static const struct dr_command other_commands[] = {
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
      "Removes what operations left in a database, such as temporary indexes, and then old "
      "operations whose archives are gone. Options such as --leftovers choose other parts "
-     "(docs/health.md). It removes only what drover has recorded as its own.",
+     "(docs/operating/troubleshooting.md). It removes only what drover has recorded as its own.",
      cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
@@ -477,7 +479,8 @@ static const struct dr_command other_commands[] = {
      .action = dr_cli_archive_list, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
-     "archive's folder, which needs neither a data folder nor the database (docs/archives.md).",
+     "archive's folder, which needs neither a data folder nor the database "
+     "(docs/guides/archives.md).",
      show_options, .action = dr_cli_archive_show,
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive find", "[PATH] [COLUMN=VALUE...]", 0, 1, "find the operations that deleted a row",
@@ -486,7 +489,8 @@ static const struct dr_command other_commands[] = {
      find_options, .action = dr_cli_archive_find,
      .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}},
     {"archive export", "OP|PATH [COLUMN=VALUE...]", 1, 1, "export the rows of an archive",
-     "Writes the deleted rows in a format that other programs read (docs/export.md). It never "
+     "Writes the deleted rows in a format that other programs read (docs/guides/archives.md). It "
+     "never "
      "replaces a file. If the archive is damaged, it exports the rest and exits with 7.",
      export_options, .action = dr_cli_archive_export,
      .reach = {DR_WAY_STEPS, DR_ROLE_ROWS, .is_heavy = true}},
@@ -518,7 +522,7 @@ static const struct dr_command other_commands[] = {
      .reach = {DR_WAY_SENT, DR_ROLE_ADMIN, .is_heavy = true}},
     {"subject list", "[IDENTITY=VALUE]", 0, 1, "list erasures, or those of one person",
      "Shows when each request was received, is due, was done and becomes final. With an identity, "
-     "answers whether that person was erased, by a keyed hash (docs/erasure-final.md).",
+     "answers whether that person was erased, by a keyed hash (docs/guides/erasure.md).",
      no_options, .action = dr_cli_subject_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
     {"subject finalize", "[OP]", 0, 1, "end the undo period of erasures",
      "Destroys the keys and archives of the erasure OP, or with --due of all whose undo period has "
@@ -528,7 +532,7 @@ static const struct dr_command other_commands[] = {
     {"subject replay", "", 0, 0, "erase people again after a database was restored",
      "Reads the identifying columns and keys in every place of the map, and erases those whose "
      "keyed hashes are on record. Give --since the time of the backup, so that somebody who has "
-     "signed up again before it stays (docs/erasure-final.md).",
+     "signed up again before it stays (docs/guides/erasure.md).",
      dr_cli_replay_options, .action = dr_cli_subject_replay,
      .reach = {DR_WAY_JOB, DR_ROLE_OPERATE, .is_heavy = true}},
     {"subject backup", "FILE", 1, 1, "save the hashes of erased people",
@@ -542,7 +546,7 @@ static const struct dr_command other_commands[] = {
     {"key create", "[FILE]", 0, 1, "make a key, and encrypt new archives",
      "Writes a secret key to FILE, to the file of --key-file, or else into ~/.config/drover, and "
      "prints its public key. The data folder remembers where the file is. Without that file, no "
-     "encrypted archive can be rolled back (docs/encryption.md).",
+     "encrypted archive can be rolled back (docs/operating/protecting-archives.md).",
      key_create_options, .action = dr_cli_key_create, .reach.why_local = has_keys},
     {"key show", "[FILE]", 0, 1, "print the public key",
      "Prints the public half of the newest key in FILE, or in the key file that is in use.",
@@ -562,16 +566,16 @@ static const struct dr_command other_commands[] = {
      key_reseal_options, .action = dr_cli_key_reseal, .reach.why_local = has_keys},
     {"policy suggest", "", 0, 0, "draft policies for a database's largest tables",
      "Prints a commented policy file, in which every policy is disabled. It changes nothing "
-     "(docs/drafts.md).",
+     "(docs/guides/policies.md).",
      dr_cli_policy_suggest_options, .action = dr_cli_policy_suggest, .reach.why_local = drafts},
     {"subject map", "", 0, 0, "draft a map of where a person is",
      "Prints a commented map from foreign keys and the names of columns. It changes nothing "
-     "(docs/drafts.md).",
+     "(docs/guides/erasure.md).",
      dr_cli_subject_map_options, .action = dr_cli_subject_map, .reach.why_local = drafts},
     {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out, or if "
      "a "
-     "place's table does not exist. It changes nothing (docs/drafts.md).",
+     "place's table does not exist. It changes nothing (docs/guides/erasure.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check, .reach.why_local = drafts},
     {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
@@ -600,7 +604,8 @@ static const struct dr_command other_commands[] = {
      "Prints roff. To read it: drover manual | man -l -", no_options, .action = dr_cli_manual,
      .reach.why_local = describes},
     {"schema", "policies|job|config|map", 1, 1, "print the JSON Schema of a file, for editors",
-     "With it an editor completes keys and marks mistakes, in YAML and in JSON (docs/values.md).",
+     "With it an editor completes keys and marks mistakes, in YAML and in JSON "
+     "(docs/reference/values.md).",
      no_options, .action = dr_cli_schema, .reach.why_local = describes},
     {"completion", "bash|zsh|fish", 1, 1, "print a completion script for a shell",
      "For bash: drover completion bash >/etc/bash_completion.d/drover", no_options,

@@ -39,11 +39,11 @@ static void print_table(struct dr_cli *c, json_t *list)
                                                {"LAST SEEN", true, 0},
                                                {"OPERATIONS", false, 0}};
     if (json_array_size(list) == 0) {
-        dr_cli_say(
-            c, "%s",
-            dr_queue_is_shared(c->queue)
-                ? "no daemon works on this state; start one: drover serve"
-                : "a data folder has one owner; several daemons need --state (docs/daemons.md)");
+        dr_cli_say(c, "%s",
+                   dr_queue_is_shared(c->queue)
+                       ? "no daemon works on this state; start one: drover serve"
+                       : "a data folder has one owner; several daemons need --state "
+                         "(docs/operating/daemons.md)");
         return;
     }
     dr_cli_put_columns(columns, sizeof columns / sizeof columns[0], list, fill_row);

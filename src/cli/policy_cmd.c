@@ -28,7 +28,7 @@ enum dr_code dr_cli_policy_load(struct dr_cli *c, json_t *mistakes, struct dr_po
     enum dr_code rc = dr_policy_load(path, &c->config.rules, mistakes, out, err);
     if (rc == DR_NOT_FOUND && given == NULL) {
         (void)dr_fail(err, rc,
-                      "%s: there is no policy file; write one (docs/policies.md), or name "
+                      "%s: there is no policy file; write one (docs/guides/policies.md), or name "
                       "it with --policies FILE",
                       path);
     }

@@ -121,7 +121,7 @@ static enum dr_code read_policies_path(struct dr_cli *c, struct dr_err *err)
     return DR_OK;
 }
 
-/* In the order of docs/install.md. */
+/* In the order of docs/operating/install.md. */
 static const char *default_data_dir(struct dr_cli *c)
 {
     static const char here[] = "./drover-data";

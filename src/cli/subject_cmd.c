@@ -173,7 +173,7 @@ const struct dr_command dr_cli_subject_find_command = {
     DR_SUBJECT_IDENTITIES_MAX,
     "show where a person is",
     "Follows the map from an identity such as email=ann@example.com, and counts what each place "
-    "holds (docs/erasure.md). Changes nothing.",
+    "holds (docs/guides/erasure.md). Changes nothing.",
     find_options,
     .action = find,
     .reach = {DR_WAY_SENT, DR_ROLE_ROWS, .is_heavy = true}};
@@ -183,7 +183,8 @@ const struct dr_command dr_cli_subject_export_command = {
     1,
     DR_SUBJECT_IDENTITIES_MAX,
     "write a person's access report",
-    "Writes everything that the map leads to, as JSON and as a page to read (docs/erasure.md). "
+    "Writes everything that the map leads to, as JSON and as a page to read "
+    "(docs/guides/erasure.md). "
     "Only "
     "you can read the files, and none is replaced.",
     export_options,

@@ -18,7 +18,7 @@ static const struct {
      "WHERE CURRENT OF, PREPARE TRANSACTION, and the second of two concurrent updates of a row"},
     {DR_SQL_MARIADB, NULL,
      "Spider is not safe for general SQL. Use it for statements by key and with plain comparisons, "
-     "and test yours first; aggregates and writes travel row by row (docs/table-fronts.md)"},
+     "and test yours first; aggregates and writes travel row by row (docs/guides/fronts.md)"},
     {DR_SQL_POSTGRES, "snapshots",
      "a transaction sees each node as it was when it first read there: in READ COMMITTED a second "
      "SELECT misses what others have committed, and SERIALIZABLE holds only within a node"},

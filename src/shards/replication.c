@@ -36,7 +36,7 @@ static struct dr_replication_risk spider_risk(struct admin_script *x, bool has_t
         (is_logged && has_counted(x, "'SLAVES_CONNECTED', 'SLAVE_CONNECTIONS'"))) {
         return (struct dr_replication_risk){
             true, "a front would stop this server's replicas, or make them repeat its writes on "
-                  "the shards; have them ignore the table (docs/distribute.md)"};
+                  "the shards; have them ignore the table (docs/guides/sharding.md)"};
     }
     if (has_table && is_replica(x)) {
         return (struct dr_replication_risk){
@@ -45,7 +45,7 @@ static struct dr_replication_risk spider_risk(struct admin_script *x, bool has_t
     }
     return (struct dr_replication_risk){
         .effect = is_logged ? "a replica of this server must ignore the table, or it will stop "
-                              "(docs/distribute.md)"
+                              "(docs/guides/sharding.md)"
                             : NULL};
 }
 

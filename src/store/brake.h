@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The reasons for which a store asks drover to wait. Their names appear in JSON answers, so they
- * must not change; docs/operations.md lists them. */
+ * must not change; docs/operating/operations.md lists them. */
 #pragma once
 
 #define DR_BRAKE_MAP(X)                                                                            \

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Masks: what replaces the value of a column or field (docs/masking.md). Pure; any thread.
+/* Masks: what replaces the value of a column or field (docs/guides/masking.md). Pure; any thread.
  *
  * A random or hashed value is a *token*: "masked-", 13 to 17 digits and the mask's suffix. A value
  * that begins like a token is never masked by another token. */

@@ -233,8 +233,8 @@ struct dr_item {
 struct dr_batch {
     struct dr_arena *arena; /* owns items */
     struct dr_item *item;
-    /* JSON text that describes the values (docs/archive-format.md). A scan or take with values sets
-     * it, in the arena or static. NULL in a batch from an archive of format 1. */
+    /* JSON text that describes the values (docs/reference/archive-format.md). A scan or take with
+     * values sets it, in the arena or static. NULL in a batch from an archive of format 1. */
     const char *schema;
     uint64_t count;
     uint64_t bytes;   /* keys and values */

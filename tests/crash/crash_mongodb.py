@@ -112,7 +112,7 @@ class Trial(crash.Trial):
 
     def finish(self, process):
         """The server finishes a delete whose client was killed. One that ends after the next drover has looked at
-        its batch is not counted (docs/mongodb-drop.md), so the exact counts here need it to end first."""
+        its batch is not counted (docs/guides/mongodb.md), so the exact counts here need it to end first."""
         code, out = super().finish(process)
         pipeline = [{"$currentOp": {"localOps": True, "idleConnections": True}}, {"$match": {"appName": "drover"}}]
         if code < 0:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Cases of test_cluster.py that follow what the manual says: docs/promotion-rollback.md step by step, the
+"""Cases of test_cluster.py that follow what the manual says: docs/guides/collections.md step by step, the
 command line and gRPC."""
 import json
 import os
@@ -12,7 +12,7 @@ from cluster_lib import (READER, Cluster, Lost, count, is_custom, promote, reser
 from harness import DROVER, check_same as same, run_command, skip, truth
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-MANUAL = os.path.join(HERE, "..", "..", "docs", "promotion-rollback.md")
+MANUAL = os.path.join(HERE, "..", "..", "docs", "guides", "collections.md")
 IS_LONG = False
 three = None  # set by test_cluster.py
 
@@ -79,10 +79,10 @@ def follow_the_copy(m, c, p):
     params = before["config"]["params"]
     m.says('`POST /collections/NAME/points/count` with `{"exact": true}`')
     had = count(p, "books")
-    m.says("`drover collection create NAME-auto --sharding-method auto --shard-number N "
-           "--replication-factor R --write-consistency W`")
-    works(p, "collection", "create", "books-auto", "--sharding-method", "auto", "--shard-number",
-          str(params["shard_number"]), "--replication-factor", str(params["replication_factor"]),
+    m.says("`drover collection create NAME-auto --sharding-method auto --shards N "
+           "--rf R --write-consistency W`")
+    works(p, "collection", "create", "books-auto", "--sharding-method", "auto", "--shards",
+          str(params["shard_number"]), "--rf", str(params["replication_factor"]),
           "--write-consistency", str(params["write_consistency_factor"]), "--vectors",
           json.dumps(params["vectors"]))
     m.says('`{"limit": 1000, "with_payload": true, "with_vector": true, "offset": ...}`')

@@ -100,7 +100,7 @@ def columns_with_unicode(site):
 
 
 def mysql_value(column, text):
-    """The conversions of docs/export.md."""
+    """The conversions of docs/guides/archives.md."""
     word = column.declared.split("(")[0].split()[0]
     if word == "timestamp":
         return f"SUBSTRING_INDEX({text}, '+', 1)"

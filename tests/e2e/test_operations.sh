@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# The promises of docs/operations.md: dates in plans and questions, nothing due, idempotency keys,
+# The promises of docs/operating/operations.md: dates in plans and questions, nothing due, idempotency keys,
 # pauses, the speed of a rollback, and runs beside a daemon.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)

@@ -83,7 +83,7 @@ tls_and_socket() {
 acl_user() {
     one_server
     user="redis://drover:secret@127.0.0.1:$a"
-    grant() { grep '^ *ACL SETUSER' "$here/../../docs/redis-servers.md" | cli >/dev/null; }
+    grant() { grep '^ *ACL SETUSER' "$here/../../docs/guides/redis.md" | cli >/dev/null; }
     grant
     round_trip "the documented rights" "$user"
     cli acl setuser drover -info -ping -eval +@transaction >/dev/null

@@ -21,7 +21,7 @@ VERDICTS = ("equal", "refused", "listed", "different")
 TABLES = ("t", "r")
 SHARDS = 4
 LONG_ROUNDS = 5
-MANUAL = (pathlib.Path(__file__).parents[2] / "docs/table-fronts.md").read_text()
+MANUAL = (pathlib.Path(__file__).parents[2] / "docs/guides/fronts.md").read_text()
 TUNED = ["--%s=%s" % line for line in re.findall(r"(?m)^(\w+) = (\S+)$", MANUAL)]
 
 

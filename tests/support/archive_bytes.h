@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes the bytes of segments as docs/archive-format.md describes them, without src/archive. */
+/* Writes the bytes of segments as docs/reference/archive-format.md describes them, without
+ * src/archive. */
 #pragma once
 
 #include <string.h>

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Reads an archive folder by docs/archive-format.md alone, and checks it against its manifest.
+"""Reads an archive folder by docs/reference/archive-format.md alone, and checks it against its manifest.
 
     read_archive.py FOLDER [KEY-FILE]    prints one line of JSON for each frame
 """

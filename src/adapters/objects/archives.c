@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Recognises what any installation of drover keeps in a bucket, below any prefix, by the names in
- * docs/archive-format.md. Any thread. */
+ * docs/reference/archive-format.md. Any thread. */
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>

@@ -3,7 +3,7 @@
  *
  * A key is a sequence of elements, and an element is a list of strings. A piece is a run
  * of elements; the item holds the last few, and the archive's parts the others. See
- * docs/archive-format.md. */
+ * docs/reference/archive-format.md. */
 #pragma once
 
 #include "adapters/redis/redis_private.h"

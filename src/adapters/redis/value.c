@@ -5,7 +5,7 @@
  *     [2, the string, expiry]                       where a job takes only strings
  *     [3, type, elements, expiry, six numbers]      big keys
  *
- * An expiry is absolute, or null. docs/archive-format.md has the details. */
+ * An expiry is absolute, or null. docs/reference/archive-format.md has the details. */
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The keys of encrypted archives. Each operation has a data key of its own. The object "op-N/key"
  * holds it, sealed for each recipient's public key, and a key file holds secret keys.
- * docs/archive-format.md has the bytes. Calls block; any thread. */
+ * docs/reference/archive-format.md has the bytes. Calls block; any thread. */
 #pragma once
 
 #include "archive/repository/place.h"

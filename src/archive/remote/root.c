@@ -29,7 +29,7 @@ enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL_BYTES],
     if (strcspn(url + strlen(scheme), "@:/") < strcspn(url + strlen(scheme), "/")) {
         return dr_fail(err, DR_INPUT,
                        "an s3:// URL has no login, host or port; set AWS_ENDPOINT_URL and the "
-                       "credentials as docs/s3.md says");
+                       "credentials as docs/operating/protecting-archives.md says");
     }
     while (url[length - 1] == '/') {
         length--;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A row's values for people and for other programs. docs/export.md describes the forms. Pure; one
- * thread per struct dr_cells. */
+/* A row's values for people and for other programs. docs/guides/archives.md describes the forms.
+ * Pure; one thread per struct dr_cells. */
 #pragma once
 
 #include "archive/rows/rows.h"

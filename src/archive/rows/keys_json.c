@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Writes Redis values as JSON; docs/export.md has the forms. One thread per value. */
+/* Writes Redis values as JSON; docs/guides/archives.md has the forms. One thread per value. */
 #include <inttypes.h>
 #include <math.h>
 #include <string.h>

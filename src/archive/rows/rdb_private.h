@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Turns a DUMP payload of Redis 5 or newer, or of Valkey, into the elements that a big key has in
- * an archive (docs/archive-format.md). The payload may be anything. One thread per reader. */
+ * an archive (docs/reference/archive-format.md). The payload may be anything. One thread per
+ * reader. */
 #pragma once
 
 #include "data/element.h"

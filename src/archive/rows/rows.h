@@ -48,8 +48,9 @@ struct dr_archived_position {
 /* Borrowed until the reader's next call. */
 struct dr_archived_row {
     const struct dr_archived_table *table;
-    /* One for each column of table->shape, as docs/archive-format.md describes SQL values: NULL,
-     * INT, REAL, TEXT or BLOB, whatever the logical type. Text may be invalid UTF-8. */
+    /* One for each column of table->shape, as docs/reference/archive-format.md describes SQL
+     * values: NULL, INT, REAL, TEXT or BLOB, whatever the logical type. Text may be invalid UTF-8.
+     */
     const struct dr_value *value;
     const struct dr_archive_item *item; /* the archived bytes */
     const char *schema;                 /* of its frame; NULL in format 1 */

@@ -27,6 +27,7 @@ struct dr_coverage_query {
     size_t source_count;
 };
 /* {"tables", "covered", "not_personal": counts, "findings": [{"type", "store", "database", "table",
- * "columns", "place"}]}; docs/drafts.md has the types. `text_out` gets the same for people. */
+ * "columns", "place"}]}; docs/guides/erasure.md has the types. `text_out` gets the same for people.
+ */
 DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
                                          struct dr_str *text_out, struct dr_err *err);

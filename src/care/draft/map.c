@@ -304,9 +304,10 @@ static void add_decisions(struct drafter *d, const char *indent, json_t *table, 
     const char *email = name_of(own_email(table)); /* anybody can enter another's address */
     if (is_deleted && d->people != NULL && table != d->people && table != d->addresses &&
         email != NULL && dr_guess_is_further_address(name_of(table), email)) {
-        add_doubt(d, review, table, email,
-                  "may hold further addresses of the person, which do not lead to the account; if "
-                  "they are confirmed, find the account from this table too (docs/erasure.md)");
+        add_doubt(
+            d, review, table, email,
+            "may hold further addresses of the person, which do not lead to the account; if "
+            "they are confirmed, find the account from this table too (docs/guides/erasure.md)");
     }
     if (is_deleted &&
         (is_called(table, records) || dr_outline_has_word(name_of(table), "audit ledger"))) {
@@ -597,7 +598,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
     if (d.places.len == 0) {
         return dr_fail(err, DR_NOT_FOUND,
                        "no table is called like users or customers, and none has an email or a "
-                       "user_id; write the map by hand (docs/erasure.md)");
+                       "user_id; write the map by hand (docs/guides/erasure.md)");
     }
     dr_str_addf(out, "%sidentities: [%s%s%s]\n\n", heading, d.has_email ? "email" : "",
                 d.has_email && d.has_id ? ", " : "", d.has_id ? d.id_identity : "");

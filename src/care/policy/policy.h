@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Retention policies, as the queue knows them. The command line and the API both call these, and
- * docs/policies.md describes the JSON. Any thread. Calls block for the queue, and ask no store. */
+ * docs/guides/policies.md describes the JSON. Any thread. Calls block for the queue, and ask no
+ * store. */
 #pragma once
 
 #include "base/json.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What the policies have done: the report for an auditor, and the figures of the page's charts.
- * docs/policy-report.md describes the JSON. Any thread. Calls block for the queue. */
+ * docs/guides/policies.md describes the JSON. Any thread. Calls block for the queue. */
 #pragma once
 
 #include "care/policy/policy.h"

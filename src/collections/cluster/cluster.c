@@ -324,11 +324,10 @@ static bool look_ready(struct dr_cluster *c, const struct dr_node_status *s, cha
         return false;
     }
     if (s->leader_id == 0) {
-        (void)snprintf(
-            why, why_bytes, "no leader is known%s",
-            s->is_abstaining
-                ? ", and this peer cannot vote with an empty or old folder (see docs/peers.md)"
-                : "");
+        (void)snprintf(why, why_bytes, "no leader is known%s",
+                       s->is_abstaining ? ", and this peer cannot vote with an empty or old folder "
+                                          "(see docs/guides/collections.md)"
+                                        : "");
         return false;
     }
     if (!atomic_load(&c->is_caught_up)) {

@@ -62,7 +62,7 @@ void dr_reply_err(struct dr_cluster_reply *r, const struct dr_err *err);
 /* Takes the reference. */
 void dr_reply_give(struct dr_cluster_reply *r, json_t *result);
 
-/* Qdrant's write orderings and read consistencies; see docs/points.md. */
+/* Qdrant's write orderings and read consistencies; see docs/guides/collections.md. */
 enum dr_ordering { DR_ORDERING_WEAK, DR_ORDERING_MEDIUM, DR_ORDERING_STRONG };
 enum dr_consistency { DR_READ_FACTOR, DR_READ_MAJORITY, DR_READ_QUORUM, DR_READ_ALL };
 

@@ -116,7 +116,7 @@ static json_t *guess_command(const struct custody_past *p, const json_t *context
                      has_spec ? "request" : NULL);
 }
 
-/* The forms of a context are in docs/archive-format.md. False if a text is not UTF-8. */
+/* The forms of a context are in docs/reference/archive-format.md. False if a text is not UTF-8. */
 static bool describe_step(struct custody_past *p, json_t *context, struct dr_plan_step *s)
 {
     const char *collection = dr_json_get_string(context, "collection");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Steps that run an ordinary job as an operation of its own, a child (docs/operations.md).
+/* Steps that run an ordinary job as an operation of its own, a child
+ * (docs/operating/operations.md).
  *
  * The parent's kind adds them in its `plan`, and its runner hands them to dr_child_batch. The job
  * is planned when its stage is reached, so it sees what earlier stages have done. */

@@ -13,8 +13,9 @@ struct dr_queue_segment {
 DR_MUST enum dr_code dr_queue_segments(struct dr_queue *q, int64_t op_id, int64_t after,
                                        struct dr_queue_segment *segment, uint32_t max,
                                        uint32_t *count_out, struct dr_err *err);
-/* The steps that have a rollback command, as a manifest lists them (docs/archive-format.md): either
- * those that erase and verify, or the others. Release the array with json_decref. */
+/* The steps that have a rollback command, as a manifest lists them
+ * (docs/reference/archive-format.md): either those that erase and verify, or the others. Release
+ * the array with json_decref. */
 DR_MUST enum dr_code dr_queue_undo_steps(struct dr_queue *q, const struct dr_op *op,
                                          bool wants_ranges, json_t **out, struct dr_err *err);
 

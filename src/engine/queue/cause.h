@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Why an operation is not moving. The names are stored in the queue and appear in JSON answers, so
- * they must not change; docs/operations.md explains them. Pure. */
+ * they must not change; docs/operating/operations.md explains them. Pure. */
 #pragma once
 
 #define DR_CAUSE_MAP(X)                                                                            \

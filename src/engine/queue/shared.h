@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The queue in PostgreSQL, which several machines share (docs/shared-state.md). Every call of
+/* The queue in PostgreSQL, which several machines share (docs/operating/daemons.md). Every call of
  * queue.h works on it.
  *
  * A call rides out an outage of up to DR_STATE_PATIENCE_MS. After that it is DR_UNREACHABLE, and

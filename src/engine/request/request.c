@@ -238,7 +238,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
         return dr_fail(
             err, DR_INPUT,
             "%s.mask: the kind %s cannot mask; there are kinds that do for SQL tables and "
-            "MongoDB collections (docs/masking.md)",
+            "MongoDB collections (docs/guides/masking.md)",
             name, r->kind_name);
     }
     DR_TRY(dr_jr_finish(&jr));

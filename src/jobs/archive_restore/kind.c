@@ -59,7 +59,7 @@ static const struct dr_form form = {
             "row comes back with all that belonged to it. Nothing is overwritten, and every item "
             "is read back. If some do not fit or are damaged, they are listed and the exit code is "
             "9. --into and --url choose another table or database. A restore cannot be rolled back "
-            "(docs/restore.md).",
+            "(docs/guides/undo.md).",
     .options = options,
     .name_key = "operation",
     .name_word = "OP [COLUMN=VALUE...]",

@@ -66,7 +66,7 @@ static const struct dr_form form = {
     .summary = "delete objects in S3 by name, folder or age",
     .help = "Builds an s3.purge job and runs it. A prefix is a folder: users/4 does not include "
             "users/42. An object goes with all its versions. The endpoint and the credentials come "
-            "from the AWS_* variables (docs/s3-purge.md).",
+            "from the AWS_* variables (docs/guides/qdrant-and-s3.md).",
     .options = options,
     .finish = finish,
 };

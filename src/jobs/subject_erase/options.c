@@ -50,7 +50,7 @@ const struct dr_form subject_form = {
     .summary = "erase a person in every place of a map (short form of run)",
     .help = "Name the person as email=ann@example.com, or many with --people-from. Collects all "
             "identifiers, shows the plan, asks once, erases in every store, looks again and writes "
-            "a certificate. One rollback undoes it until it is final (docs/erasure.md).",
+            "a certificate. One rollback undoes it until it is final (docs/guides/erasure.md).",
     .options = options,
     .name_key = "people",
     .name_word = "[IDENTITY=VALUE...]",

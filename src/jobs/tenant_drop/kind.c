@@ -41,7 +41,7 @@ static const struct dr_form form = {
     .summary = "delete all of one database",
     .help =
         "Builds a tenant.drop job from its options and runs it. Needs --url and --database. With "
-        "--tenant the tenant is a set of rows instead (docs/purge-with-children.md).",
+        "--tenant the tenant is a set of rows instead (docs/guides/children.md).",
     .options = options,
     .finish = finish,
 };

@@ -340,7 +340,8 @@ static enum dr_code search(struct dr_s3 *s3, dr_mono_ms deadline, struct s3_cred
                  ? sources[i](&s, err)
                  : dr_fail(err, DR_DENIED,
                            "there are no credentials; set AWS_ACCESS_KEY_ID and "
-                           "AWS_SECRET_ACCESS_KEY, or see docs/s3.md for other ways");
+                           "AWS_SECRET_ACCESS_KEY, or see docs/operating/protecting-archives.md "
+                           "for other ways");
     }
     s3_profile_fini(&s.profile);
     if (rc != DR_OK && err != NULL) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A client for the objects below s3://bucket/prefix. Endpoint, region and credentials come from
- * the AWS_* variables and files (docs/s3.md). Names are relative to the prefix. All calls block.
- * Any number of threads may share a client, which keeps its connections.
+ * the AWS_* variables and files (docs/operating/protecting-archives.md). Names are relative to the
+ * prefix. All calls block. Any number of threads may share a client, which keeps its connections.
  *
  * `limit_ms` bounds each request with its retries and any renewal of credentials. 0 means
  * DR_S3_LIMIT_MS, plus time for the bytes. Only listings and removals make several requests.

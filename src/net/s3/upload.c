@@ -178,7 +178,8 @@ void dr_s3_upload_destroy(struct dr_s3_upload *u)
         return;
     }
     if (u->id != NULL) {
-        /* If this fails, only the bucket's lifecycle rule removes the parts (docs/s3.md). */
+        /* If this fails, only the bucket's lifecycle rule removes the parts
+         * (docs/operating/protecting-archives.md). */
         DR_AUTO(s3_reply) struct s3_reply reply = {0};
         const struct s3_request request = {.method = "DELETE", .limit_ms = ABORT_MS};
         (void)send_step(u, request, NULL, &reply, NULL);

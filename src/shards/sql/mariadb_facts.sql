@@ -38,5 +38,5 @@ UNION ALL SELECT DISTINCT 'outdated sorting or grouping by an indexed column can
 /*M! UNION ALL SELECT CONCAT('settings aggregates give wrong results: add ', GROUP_CONCAT(line SEPARATOR ', '),
                         ' to the configuration of the front, and restart it') FROM t, ({settings}) s WHERE NOT is_set
 UNION ALL SELECT CONCAT('settings a LIMIT can miss rows: add spider_direct_order_limit = 0 to the configuration of the front, ',
-                        'or a high number to keep such queries fast (docs/table-fronts.md)')
+                        'or a high number to keep such queries fast (docs/guides/fronts.md)')
     FROM t, information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME = 'SPIDER_DIRECT_ORDER_LIMIT' AND GLOBAL_VALUE_ORIGIN = 'COMPILE-TIME' */

@@ -62,5 +62,5 @@ UNION ALL SELECT 'outdated it does not check new rows against its policies' FROM
     AND NOT EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = (t.oid, 'drover_policies', 'A'))
 UNION ALL SELECT 'outdated it declares no primary key' FROM t
     WHERE relkind = 'p' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
-UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows, and a guard will refuse them (docs/table-fronts.md)' FROM t WHERE relkind = 'p'
+UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows, and a guard will refuse them (docs/guides/fronts.md)' FROM t WHERE relkind = 'p'
     AND 2 > (SELECT count(*) FROM pg_trigger WHERE tgrelid = t.oid AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A')

@@ -36,8 +36,8 @@ struct dr_sqldb_info {
     uint64_t packet_bytes;          /* MariaDB: the session's max_allowed_packet; else 0 */
 };
 
-/* Takes the URLs of docs/connecting.md, and skips their drover.* options. DR_INPUT for a bad URL,
- * DR_DENIED, DR_UNREACHABLE. */
+/* Takes the URLs of docs/operating/connecting.md, and skips their drover.* options. DR_INPUT for a
+ * bad URL, DR_DENIED, DR_UNREACHABLE. */
 DR_MUST enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err *err);
 /* An existing SQLite file, set up like the store's: foreign keys are not enforced, and expressions
  * fixed by sqlclock.h work. Its schema is "main", and dr_sqldb_begin() takes the write lock. */

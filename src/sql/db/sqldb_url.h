@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The parsed URL of an SQL server, for both drivers. docs/connecting.md describes its forms. */
+/* The parsed URL of an SQL server, for both drivers. docs/operating/connecting.md describes its
+ * forms. */
 #pragma once
 
 #include <stdbool.h>

@@ -118,7 +118,7 @@ enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, 
         return dr_fail(
             err, DR_REFUSED,
             "the new table %s.%s would be published, and would stop a subscriber that lacks it; "
-            "create it on each subscriber and then here, as docs/sql-purge.md describes",
+            "create it on each subscriber and then here, as docs/guides/sql.md describes",
             schema, table);
     }
     *warning_out = "new tables are published; if a replication slot feeds a PostgreSQL subscriber, "

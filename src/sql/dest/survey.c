@@ -433,7 +433,7 @@ static enum dr_code need_create(const struct survey *x, bool is_ledger, struct d
     return dr_fail(
         err, DR_REFUSED,
         "this login cannot see or create the table %s%s; grant it CREATE on %s, or create "
-        "the table as docs/sql-purge.md describes",
+        "the table as docs/guides/sql.md describes",
         is_ledger ? DEST_LEDGER : x->s->dest.table,
         is_ledger ? ", which records what was moved" : "", x->s->dest.schema);
 }

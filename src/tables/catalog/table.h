@@ -126,8 +126,8 @@ struct dr_layout_plan { /* holders of each shard: numbers of nodes (index into t
     uint32_t *count; /* per shard */
     uint32_t **holder;
 };
-/* A new table: the algorithm and the golden vectors of docs/placement.md (least loaded node first,
- * turned by shard + copy). DR_REFUSED when rf > nodes. Into the arena. */
+/* A new table: the algorithm of README.md, with golden vectors in test_placement.c (least loaded
+ * node first, turned by shard + copy). DR_REFUSED when rf > nodes. Into the arena. */
 DR_MUST enum dr_code dr_place_new(uint32_t nodes, uint32_t shards, uint32_t rf, struct dr_arena *a,
                                   struct dr_layout_plan *out, struct dr_err *err);
 /* Changes the nodes with as few moves as possible: copies stay where they are unless their node is

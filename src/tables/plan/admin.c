@@ -236,7 +236,7 @@ static enum dr_code plan_down(struct table_plan_planner *p, uint32_t node, struc
                 p->table, last_copies, p->table,
                 is_manticore(p)
                     ? ""
-                    : "; its writers must check the map's version (docs/sharded-tables.md)");
+                    : "; its writers must check the map's version (docs/guides/sharding.md)");
     if (is_manticore(p)) {
         manticore_plan_down(p, node);
         return DR_OK;

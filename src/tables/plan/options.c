@@ -171,7 +171,7 @@ const struct dr_form dr_table_create_form = {
     .help = "Creates a table NAME_sN for each shard on --rf nodes. A failure rolls everything "
             "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind: sqlite:, "
             "mysql://, postgres:// or manticore:// "
-            "(docs/sharded-tables.md).",
+            "(docs/guides/sharding.md).",
     .options = create_options,
     .name_key = "table",
     .is_detached = true,
@@ -210,7 +210,7 @@ const struct dr_form dr_table_distribute_form = {
             "first column of its primary key, and puts a front in its place, with the same name, "
             "grants and numbering. It first lists what would stop working; settle that or --accept "
             "it. Until --hold is over, a rollback brings the table back with the rows written "
-            "since (docs/distribute.md).",
+            "since (docs/guides/sharding.md).",
     .options = distribute_options,
     .name_key = "table",
     .is_detached = true,
@@ -222,7 +222,7 @@ const struct dr_form dr_table_undistribute_form = {
     .summary = "gather a sharded table into an ordinary one",
     .help = "Copies all rows to one table on PostgreSQL or MariaDB, which then replaces the front. "
             "A table without a front needs --url. The shards are dropped after --hold; until then "
-            "the operation can be rolled back (docs/distribute.md).",
+            "the operation can be rolled back (docs/guides/sharding.md).",
     .options = undistribute_options,
     .name_key = "table",
     .is_detached = true,
@@ -270,7 +270,7 @@ const struct dr_form dr_table_down_form = {
     .summary = "take a dead node out of the maps at once",
     .help = "Also written: table node down NAME. Writes go on with the remaining copies, and "
             "operations end without the node. drover table rebalance then makes new copies. "
-            "Writers must check the version of the map (docs/sharded-tables.md).",
+            "Writers must check the version of the map (docs/guides/sharding.md).",
     .options = small_options,
     .name_key = "node",
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The map that says where a person is (docs/erasure.md). Parsing connects to nothing. A parsed map
- * is constant, so any thread may read it. */
+/* The map that says where a person is (docs/guides/erasure.md). Parsing connects to nothing. A
+ * parsed map is constant, so any thread may read it. */
 #pragma once
 
 #include "base/json.h"

@@ -26,7 +26,7 @@ static const struct dr_form form = {
             "purge, and stay. Each is archived, and then the values of the --mask fields are "
             "replaced. A path such as contacts.phone leads through arrays. Missing fields stay "
             "missing, and masked values are not masked again. A rollback puts the values back "
-            "(docs/masking.md).",
+            "(docs/guides/masking.md).",
     .options = options,
     .finish = finish,
 };

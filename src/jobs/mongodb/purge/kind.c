@@ -68,10 +68,10 @@ const struct dr_form dr_mongodb_purge_form = {
     .summary = "delete old MongoDB documents, or one customer's",
     .help =
         "Builds a mongodb.purge job and runs it. Needs --url, --database, and --older-than with "
-        "--field and --collection, or --keep-newest (docs/ages.md), or --tenant, or "
+        "--field and --collection, or --keep-newest (docs/guides/sql.md), or --tenant, or "
         "--filter. Conditions add up. "
         "Documents without the field stay. GridFS files go with their chunks "
-        "(docs/mongodb-purge.md).",
+        "(docs/guides/mongodb.md).",
     .options = options,
     .finish = finish,
 };

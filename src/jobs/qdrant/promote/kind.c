@@ -139,7 +139,7 @@ static const struct dr_form form = {
             "has found all of them promoted: a mixed cluster can destroy the collection. Then "
             "--url verifies the result. From then on, every write must send the shard key. A key "
             "such as 12 is a number; to make it a string, write '\"12\"' "
-            "(docs/qdrant-promote.md).",
+            "(docs/guides/qdrant-sharding.md).",
     .options = options,
     .finish = finish,
     .answer = answer,

@@ -27,7 +27,7 @@ static const struct dr_form form = {
     .help = "Builds a qdrant.purge job and runs it. Needs --filter, or --older-than with --field. "
             "The filter has Qdrant's own form, such as "
             "{\"must\": [{\"key\": \"tenant\", \"match\": {\"value\": \"acme\"}}]}. The API key is "
-            "taken from QDRANT_API_KEY (docs/qdrant-purge.md).",
+            "taken from QDRANT_API_KEY (docs/guides/qdrant-and-s3.md).",
     .options = options,
     .finish = dr_age_need_filter,
 };

@@ -53,7 +53,7 @@ static const struct dr_form form = {
             "while the application works. It then pauses: stop the writers, and continue with "
             "drover run OP. When a comparison finds no difference, the aliases move to the new "
             "collection. The old one is dropped after --hold. Until then, drover rollback "
-            "switches back with what was written since (docs/qdrant-reshard.md).",
+            "switches back with what was written since (docs/guides/qdrant-sharding.md).",
     .options = options,
 };
 

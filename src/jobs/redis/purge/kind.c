@@ -108,7 +108,7 @@ static const struct dr_form form = {
     .summary = "delete or expire Redis keys by pattern",
     .help = "Needs --url and one of --match, --keys-from and --allow-all. A key must meet all "
             "conditions, which are checked again when it is deleted. --dry-run counts the keys and "
-            "their memory (docs/redis-purge.md).",
+            "their memory (docs/guides/redis.md).",
     .options = options,
     .finish = finish,
 };

@@ -23,7 +23,7 @@
  *   "N/A" in a layout list   found by scan only               also generated
  *   years of a service       not in the default layout        in the default layout
  *
- * Source of the key format: apisonator's stats keys (see docs/redis-stats.md). */
+ * Source of the key format: apisonator's stats keys (see docs/guides/3scale.md). */
 #pragma once
 
 #include <stdbool.h>

@@ -46,7 +46,7 @@ static const struct dr_form form = {
     .help = "Builds a sql.mask job and runs it, for MariaDB, MySQL, PostgreSQL and SQLite. The "
             "rows are selected as for sql purge, and stay in the table. Each is archived, and then "
             "the values of the --mask columns are replaced. NULL stays NULL, and masked values "
-            "are not masked again. A rollback puts the values back (docs/masking.md).",
+            "are not masked again. A rollback puts the values back (docs/guides/masking.md).",
     .options = options,
     .finish = finish,
 };

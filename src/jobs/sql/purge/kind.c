@@ -129,13 +129,13 @@ const struct dr_form dr_sql_purge_form = {
     .help =
         "Builds a sql.purge job from its options and runs it, for MariaDB, MySQL, PostgreSQL and "
         "SQLite. Needs --table, a selection (--where, --older-than with --field, --keep-newest or "
-        "--keys-from; docs/ages.md), and --url unless drover has sharded the "
+        "--keys-from; docs/guides/sql.md), and --url unless drover has sharded the "
         "table. Rows are deleted in batches "
         "along a key, each "
         "archived first; the server must show that it uses an index. With --mode truncate or drop, "
-        "which need --irreversible, the whole table is emptied or dropped (docs/sql-purge.md). "
+        "which need --irreversible, the whole table is emptied or dropped (docs/guides/sql.md). "
         "--dest moves the rows to a history table. --with-children follows foreign keys "
-        "(docs/purge-with-children.md).",
+        "(docs/guides/children.md).",
     .options = options,
     .finish = finish,
 };
