@@ -47,7 +47,7 @@ def case_manual_has_every_option_of_the_table():
         if found and default not in (None, "0"):
             truth(f"--{name} tells its default", f"default {default}" in " ".join(found[0].split()),
                   found[0])
-    for name in ("metric_host", "metric_port", "database", "secret-file"):
+    for name in ("metric_host", "metric_port", "url", "secret-file"):
         truth(f"--{name} is in the help", f"--{name}" in text)
 
 

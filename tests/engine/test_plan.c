@@ -87,7 +87,7 @@ static void referred_collections_come_after_those_that_refer(void **state)
                  "5 5 command w0 0 drop empty acme.settings on s1\n"
                  "6 6 command w0 0 drop empty acme.orders on s1\n"
                  "7 6 command w0 0 drop empty acme.orders on s2\n");
-    assert_names(dr_plan_part_at(w->plan, 0)->warning, "collections*refer");
+    assert_names(dr_plan_part_at(w->plan, 0)->why, "collections*refer");
     free_world(w);
 }
 

@@ -23,6 +23,9 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
     DR_TRY(dr_walk_whole(p, w, err));
     if (c->has_reference && is_named) {
         dr_plan_warn(p, &w->part, "other collections refer to it, perhaps ones that stay");
+    } else if (c->has_reference) {
+        w->part.why =
+            dr_plan_text(p, "%s; deleted after the collections that refer to it", w->part.why);
     }
     return is_dropped && w->count > 0 ? dr_walk_drop(p, w, err) : DR_OK;
 }
