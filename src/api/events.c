@@ -10,10 +10,11 @@
 #include "base/mem.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/policies.h"
 #include "engine/queue/watch.h"
 
 enum { STREAMS_MAX = 48, INTERVAL_MS = 1000, BLOCK_BYTES = 16 * 1024, SEARCH_BYTES = 1024 };
-enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5, POLICIES_KEPT = 1000 };
+enum { RECOUNT_EVENTS = 10, WAITS_FOR_MAX = 5 };
 
 struct stream {
     struct dr_api *api;
@@ -24,7 +25,6 @@ struct stream {
     const char *unsent; /* the rest of `event` or of a heartbeat */
     uint64_t events;
     struct dr_op_ids needy; /* those that needed a person at the last recount */
-    json_t *policies;       /* by an operation's id: a name, or null */
     json_t *working;        /* for this event, once it is needed: [{id, target, store}] */
 };
 
@@ -64,26 +64,13 @@ static bool needs_person(const struct dr_op *op)
            op->waiting_cause == DR_CAUSE_DISK_FULL || op->waiting_cause == DR_CAUSE_NO_DAEMON;
 }
 
-/* The first line of an operation's audit says who stored it. Finding that line may read the whole
- * audit, so a stream does it once for each operation. */
-static json_t *policy_json(struct stream *s, const struct dr_op *op)
+static json_t *policy_json(struct dr_queue *q, const struct dr_op *op)
 {
-    static const char prefix[] = "policy ";
-    struct dr_audit first;
-    struct dr_err ignored = {0};
-    uint32_t count = 0;
-    DR_AUTO(free) char *id = dr_asprintf("%lld", (long long)op->id);
-    if (json_object_size(s->policies) >= POLICIES_KEPT) {
-        (void)json_object_clear(s->policies);
-    }
-    if (json_object_get(s->policies, id) == NULL &&
-        dr_queue_audits(s->api->serve->queue, op->id, 0, &first, 1, &count, &ignored) == DR_OK) {
-        const bool is_policy = count == 1 && strncmp(first.by, prefix, sizeof prefix - 1) == 0;
-        dr_json_put(&s->policies, id,
-                    dr_show_text_json(is_policy ? first.by + sizeof prefix - 1 : NULL));
-    }
-    json_t *known = json_object_get(s->policies, id);
-    return known != NULL ? json_incref(known) : json_null();
+    struct dr_policy_run_list runs = {0};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    const bool has_run =
+        dr_queue_policy_run_of_op(q, op->id, arena, &runs, NULL) == DR_OK && runs.count > 0;
+    return dr_show_text_json(has_run ? runs.at[0].policy : NULL);
 }
 
 /* A search lists the operations that are under way first. */
@@ -146,7 +133,7 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
     dr_json_put(&j, "can_roll_back_again",
                 json_boolean(can_roll_back_again(api->serve->queue, op)));
     dr_json_put(&j, "needs_person", json_boolean(needs_person(op)));
-    dr_json_put(&j, "policy", policy_json(s, op));
+    dr_json_put(&j, "policy", policy_json(api->serve->queue, op));
     dr_json_put(&j, "waits_for", waits_for_json(s, op));
     return j;
 }
@@ -255,7 +242,6 @@ static void destroy_stream(void *arg)
     DR_AUTO(free) struct stream *s = arg;
     (void)atomic_fetch_sub(&s->api->streams, 1);
     dr_free(s->event);
-    json_decref(s->policies);
     json_decref(s->working);
 }
 
@@ -288,7 +274,6 @@ enum dr_code dr_api_events(struct dr_call *c, struct dr_err *err)
 {
     struct stream *s = dr_calloc(1, sizeof *s);
     s->api = c->api;
-    s->policies = json_object();
     const enum dr_code rc = open_stream(c, s, err);
     if (rc != DR_OK) {
         destroy_stream(s);

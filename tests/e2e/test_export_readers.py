@@ -139,7 +139,7 @@ def parquet_by_hyparquet(path, columns):
 
 
 def unwrap(column, data, is_json):
-    """Undoes the notations of docs/guides/archives.md for bytes, and for values that JSON Lines cannot hold as they are."""
+    """Undoes the notations of docs/guides/archives.md for bytes, and for values that JSON Lines cannot hold."""
     for name in ("$text", "$blob", "$json") if is_json else ():
         if data.startswith(f'{{"{name}":'.encode()):
             text = json.loads(data)[name]

@@ -84,6 +84,9 @@ struct dr_policy_run_filter {
 DR_MUST enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run_filter *f,
                                           struct dr_arena *a, struct dr_policy_run_list *out,
                                           struct dr_err *err);
+DR_MUST enum dr_code dr_queue_policy_run_of_op(struct dr_queue *q, int64_t op_id,
+                                               struct dr_arena *a, struct dr_policy_run_list *out,
+                                               struct dr_err *err);
 /* The newest run of each policy. */
 DR_MUST enum dr_code dr_queue_last_policy_runs(struct dr_queue *q, struct dr_arena *a,
                                                struct dr_policy_run_list *out, struct dr_err *err);

@@ -85,10 +85,12 @@ static void fill_audit(struct queue_statement *st, void *row)
 enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t after, struct dr_audit *a,
                              uint32_t max, uint32_t *count_out, struct dr_err *err)
 {
-    static const char sql[] = "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND"
-                              " (?2=0 OR op_id=?2) ORDER BY id LIMIT ?3";
-    return dr_q_page(&q->r, (struct queue_page){fill_audit, a, sizeof *a, max, count_out}, err, sql,
-                     "iii", after, op_id, (int64_t)max);
+    static const char all[] =
+        "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND ?2=0 ORDER BY id LIMIT ?3";
+    static const char own[] =
+        "SELECT id, op_id, at, by, what FROM audit WHERE id>?1 AND op_id=?2 ORDER BY id LIMIT ?3";
+    return dr_q_page(&q->r, (struct queue_page){fill_audit, a, sizeof *a, max, count_out}, err,
+                     op_id == 0 ? all : own, "iii", after, op_id, (int64_t)max);
 }
 
 enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id, uint64_t items,

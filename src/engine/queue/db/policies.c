@@ -140,6 +140,13 @@ enum dr_code dr_queue_policy_runs(struct dr_queue *q, const struct dr_policy_run
     return rc;
 }
 
+enum dr_code dr_queue_policy_run_of_op(struct dr_queue *q, int64_t op_id, struct dr_arena *a,
+                                       struct dr_policy_run_list *out, struct dr_err *err)
+{
+    struct reading r = {.arena = a, .runs = out};
+    return dr_q_each(&q->r, take_run, &r, err, SELECT_RUN "WHERE op_id=?", "i", op_id);
+}
+
 enum dr_code dr_queue_last_policy_runs(struct dr_queue *q, struct dr_arena *a,
                                        struct dr_policy_run_list *out, struct dr_err *err)
 {
