@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writers of a sharded table that follow the documented rule, and remember what was acknowledged.
+"""Writers of a sharded table that remember what was acknowledged.
 
-The rule: ask the map, write to all holders, the first one first; done when all have it. A refusal,
-a missing table or a broken connection: ask the map again and repeat the write at the new place."""
+They ask the map and write to all holders, the first one first. After a refusal, a missing table or a broken connection
+they ask the map again and repeat the write. Unlike the manual's writer they commit on each holder at once, so they go
+on past a dead one: a delete that reached only some living holders would stop the switch."""
 import random
 import re
 import threading
@@ -111,13 +112,18 @@ class Writer(threading.Thread):
 
     def write(self, what, key, value, record):
         shard = record["shards"][shard_of(len(record["shards"]), key)]
+        lost = None
         for name in shard["holders"]:
-            link = self.link(name)
             try:
-                self.write_one(link, what, shard["table"], key, value)
-            except Lost:
-                self.links.pop(name).close()
-                raise
+                self.write_one(self.link(name), what, shard["table"], key, value)
+            except Lost as error:
+                if name in self.links:
+                    self.links.pop(name).close()
+                if name == shard["holders"][0]:
+                    raise
+                lost = error
+        if lost:
+            raise lost
 
     def write_one(self, link, what, table, key, value):
         if what == "delete":

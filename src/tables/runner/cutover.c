@@ -360,7 +360,7 @@ static enum dr_code read_digest(struct turn *t, const char *node, struct dr_shar
 }
 
 /* A staying holder can differ only by unacknowledged writes. It gets the source's rows, as far as
- * time allows. */
+ * time allows. Rows that only it has stay, because the source may have been truncated. */
 static enum dr_code repair(struct turn *t, const char *node, struct dr_err *err)
 {
     struct dr_store *source = NULL;
@@ -401,9 +401,11 @@ static enum dr_code compare_one(struct turn *t, const char *node,
                ? DR_OK
                : dr_fail(err, DR_CONFLICT,
                          "shard %s: node %s has %" PRIu64 " rows (%.16s), node %s has %" PRIu64
-                         " rows (%.16s); they must be equal before the switch",
+                         " rows (%.16s); they must be equal before the switch%s",
                          t->c->shard.name, t->source, wanted->rows, wanted->text, node, have.rows,
-                         have.text);
+                         have.text,
+                         is_staying ? ". If a DELETE reached only some holders, repeat it on all"
+                                    : "");
 }
 
 /* The first row of a new holder is the source's first row, or both have none. */
