@@ -161,6 +161,13 @@ def tenants_have_their_own_ages(site):
                               if limit is None or d["at"].parts[0] > seconds(limit) * 1000] + [600])
 
 
+def minutes_that_may_mean_months_get_a_warning(site):
+    site.fill("log", [{"_id": i, "at": date(i)} for i in range(-5, 5)], "at")
+    for age, is_doubtful in ("6m", True), ("6min", False):
+        said = site.drover.run(*site.words("--collection", "log", "--older-than", age, "--field", "at", "--dry-run"))
+        same("6mo" in said.stdout + said.stderr, is_doubtful)
+
+
 def the_newest_of_each_parent_stay(site):
     rows = [(random.choice([None, *range(0, 60, 7)]), random.choice([None, 1, 2, 3]), random.choice("xy"), i % 2)
             for i in range(200)]
@@ -596,6 +603,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          an_erased_persons_contents_stay_out_of_older_archives,
          measurements_go_and_come_back, a_drop_names_what_it_leaves,
          the_plan_counts_what_expr_selects_without_the_field, seven_nights_equal_delete_many,
+         minutes_that_may_mean_months_get_a_warning,
          a_policy_s_edit_waits_only_if_it_adds_documents]
 
 

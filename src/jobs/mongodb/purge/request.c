@@ -38,6 +38,12 @@ static enum dr_code read_age(struct dr_jr *jr, struct dr_request *r, struct dr_e
     if (age == NULL) {
         return DR_OK;
     }
+    const char *written = dr_json_get_string(r->json, "older_than");
+    const char *unit = strrchr(written, 'm');
+    if (unit != NULL && unit[1] == '\0') { /* other stores refuse it; released jobs may have it */
+        dr_request_warn(r, err, "older_than: %.20s means minutes; for months write %.20so", written,
+                        written);
+    }
     if (has(r, "field") && age->span.months == 0 && age->span.ms % DR_SECOND_MS == 0 &&
         !json_is_object(json_object_get(r->json, "older_than")) && age->has_limit) {
         DR_TRY(dr_json_set(r->json, "older_than",
