@@ -181,7 +181,7 @@ enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *
     if (command != NULL && find_shown(command, global, name) != NULL) {
         return dr_fail(err, DR_USAGE, "unknown option %s; write --%s", typed, name);
     }
-    if (typed[1] != '-') {
+    if (typed[1] != '-' && strspn(name, "ny") != strlen(name)) {
         typed[2] = '\0'; /* -pPASSWORD */
     }
     if (command == NULL) {

@@ -134,7 +134,7 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_args *a, struct d
     }
     c->word = a->word + used;
     c->word_count = a->word_count - used;
-    DR_TRY(c->served == NULL ? dr_cli_read_shorthand(c, a, err) : DR_OK);
+    DR_TRY(dr_cli_read_shorthand(c, a, err));
     if (c->word_count < c->command->words_min) {
         return dr_fail(err, DR_USAGE, "drover %s needs %s; see drover help %s", c->command->name,
                        c->command->args, c->command->name);

@@ -203,7 +203,6 @@ static void add_remark(struct dr_str *lines, const char *label, const char *text
     }
 }
 
-/* Takes `answer`. */
 /* A run's own status does not know that its operation was interrupted. */
 static void mark_interrupted(const struct dr_cli *c, json_t *row)
 {
@@ -217,6 +216,7 @@ static void mark_interrupted(const struct dr_cli *c, json_t *row)
     }
 }
 
+/* Takes `answer`. */
 static enum dr_code print_answer(struct dr_cli *c, json_t *answer, const char *key,
                                  const struct dr_column *columns, dr_print_row_fn *fill,
                                  struct dr_err *err)

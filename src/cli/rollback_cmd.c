@@ -228,8 +228,8 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
         DR_TRY(dr_cli_approve_rollback(c, op, r->to_step, err));
     }
     c->place = DR_AT_DATA;
-    DR_TRY(dr_rollback_ask(r, c->who,
-                           reason.text[0] == '\0' && r->is_stop ? "stop --now" : reason.text, err));
+    DR_TRY(dr_rollback_ask(
+        r, c->who, reason.text[0] == '\0' && r->is_stop ? "stop --rollback" : reason.text, err));
     DR_TRY(undo_to_the_end(c, op->id, err));
     return c->served == NULL ? dr_cli_conclude_rollback(c, op->id, exit_out, err) : DR_OK;
 }

@@ -83,6 +83,14 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
 
 enum dr_code dr_cli_read_shorthand(struct dr_cli *c, struct dr_args *a, struct dr_err *err)
 {
+    for (uint32_t i = 0; c->served != NULL && i < a->given_count; i++) {
+        if (dr_option_takes_last(a->given[i].option, a->given[i].text)) {
+            return dr_fail(err, DR_USAGE, "a daemon needs the operation's number, not \"last\"");
+        }
+    }
+    if (c->served != NULL) {
+        return DR_OK;
+    }
     if (strstr(c->command->args, "COLUMN=VALUE") != NULL) {
         DR_TRY(read_conditions(c, a, err));
     }

@@ -144,7 +144,7 @@ static enum dr_code watch_all(struct dr_cli *c, int *exit_out, struct dr_err *er
         DR_TRY(read_table(c, &table, &is_moving, exit_out, err));
         if (!is_terminal && !c->is_json) {
             put_new_lines(dr_str_text(&table), dr_str_text(&before));
-        } else if (strcmp(dr_str_text(&table), dr_str_text(&before)) != 0) {
+        } else if (c->is_json || strcmp(dr_str_text(&table), dr_str_text(&before)) != 0) {
             (void)fputs(is_terminal ? "\033[H\033[J" : "", stdout);
             dr_cli_write(dr_str_text(&table), stdout);
         }

@@ -119,7 +119,8 @@ GUESSES = {
     "sql purge --batch-size 5": "--batch-max", "sql purge --limit 5": "--max-items", "sql purge -url x": "--url",
     "sql purge --cascade": "--with-children", "sql purge --column c": "--field", "sql purge -U app": "--url",
     "redis purge --pattern x": "--match", "s3 purge --pattern x": "--prefix", "mongodb purge --where x": "--filter",
-    "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan"}
+    "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan",
+    "redis purge --allow-all": "--all-keys", "sql purge -ny": "-n and -y"}
 
 
 def a_wrong_guess_gets_advice_and_runs_nothing(s):
@@ -130,6 +131,7 @@ def a_wrong_guess_gets_advice_and_runs_nothing(s):
     assert "--report" not in s.run("sql mask --remove", code=USAGE).stderr
     assert "hunter2" not in s.run("sql purge -phunter2", code=USAGE).stderr
     s.run("delete --url sqlite:app.db --table events --where 'id < 9' --yes", code=USAGE)
+    s.run(PURGE, "id < 9", "--note", "-n", "-y", code=USAGE)
     assert s.rows() == 300 and not (s.folder / "data").exists()
 
 
@@ -149,7 +151,7 @@ RENAMED = [
     ("sql purge", "--key", "--order-by"), ("sql mask", "--key", "--order-by"), ("sql purge", "--store", "--url"),
     ("sql purge", "--limit-per-batch", "--batch-max"), ("sql purge", "--hold-days", "--hold"),
     ("sql purge", "--dest-table", "--into"), ("sql purge", "--whole-table", "--allow-all"),
-    ("s3 purge", "--whole-collection", "--allow-all"), ("redis purge", "--all-keys", "--allow-all"),
+    ("s3 purge", "--whole-collection", "--allow-all"),
     ("s3 purge", "--object", "--key"), ("tenant drop", "--tenant-column", "--tenant"),
     ("mongodb purge", "--tenant-field", "--tenant"), ("tenant drop", "--collection", "--table"),
     ("qdrant reshard", "--shard-number", "--shards"), ("collection create", "--replication-factor", "--rf"),

@@ -16,7 +16,7 @@ const STATE_NAMES = {...FILTERS, created: 'To do', processed: 'Done'};
 const readSteps = (id, status, after = 0) =>
   get(`operations/${id}/steps?limit=${PAGE_STEPS}&after=${after}${status && `&status=${status}`}`);
 
-const waitOf = step => step.waits_because?.replace(/stage \d+/, 'another phase');
+const waitOf = step => step.waits_for_stage !== null ? 'waits for another phase' : step.waits_because;
 
 const stepTable = steps => table(['Step', 'What', 'Node', 'Items', 'State'], steps.map(step => [
   step.id,

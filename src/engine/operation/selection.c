@@ -25,13 +25,16 @@ static json_t *hide_text(const char *key, json_t *text)
                : json_incref(text);
 }
 
-/* A copy of the value of `key`, without passwords. */
+/* A copy of the value of `key`, without passwords. A value of COLUMN=VALUE is shown as typed. */
 static json_t *hide(const char *key, json_t *value)
 {
     const char *name = NULL;
     json_t *member = NULL;
     if (json_is_string(value)) {
         return hide_text(key, value);
+    }
+    if (json_object_size(value) == 1 && dr_json_get_text(value, "as_typed") != NULL) {
+        return dr_json_share(value, "as_typed");
     }
     if (!json_is_object(value) && !json_is_array(value)) {
         return json_incref(value);

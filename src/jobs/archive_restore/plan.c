@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/operation/selection.h"
 #include "engine/plan/builder.h"
 #include "engine/rollback/rollback.h"
 
@@ -38,7 +39,8 @@ static const char *rows_text(struct dr_plan *p, const json_t *tables)
 static void add_selection(struct dr_plan *p)
 {
     const struct restore_job *job = p->request->details;
-    json_t *filter = json_object_get(p->request->json, "filter");
+    DR_AUTO(json) json_t *shown = dr_selection_of_job(p->request->kind, p->request->json);
+    json_t *filter = json_object_get(json_object_get(shown, "selection"), "filter");
     struct dr_str keys = {0};
     dr_plan_add_scope(p, "from", "the archive of operation %" PRId64 " (%s)", p->request->source_op,
                       dr_json_get_text(p->extra, "source"));

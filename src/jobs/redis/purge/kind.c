@@ -23,7 +23,7 @@ static const struct dr_option options[] = {
     {"keys-from", "FILE", "the keys in this file, one a line; - for standard input",
      .type = DR_OPT_TEXT},
     {"all-keys", NULL, "choose from all keys of the database", DR_OPT_FLAG, .key = "all_keys",
-     .shown = 1, .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF, .shown_as = "allow-all"},
+     .shown = 1, .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"type", "TYPE", "only string, list, set, zset, hash or stream; may be repeated", DR_OPT_TEXT,
      .key = "types", .is_many = true, .shown = 2, .traits = DR_KEY_SELECTS,
      .safe_edit = DR_EDIT_FEWER_ITEMS},
@@ -106,7 +106,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 static const struct dr_form form = {
     .command = "redis purge",
     .summary = "delete or expire Redis keys by pattern",
-    .help = "Needs --url and one of --match, --keys-from and --allow-all. A key must meet all "
+    .help = "Needs --url and one of --match, --keys-from and --all-keys. A key must meet all "
             "conditions, which are checked again when it is deleted. --dry-run counts the keys and "
             "their memory (docs/guides/redis.md).",
     .options = options,
