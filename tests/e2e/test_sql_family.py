@@ -581,6 +581,45 @@ def test_guards(site):
     same(site.report()["erased"], 40)
 
 
+def create_wiki(site):
+    """User 1 wrote the latest revision of user 2's page. User 3 has only a revision, and a cascading tag."""
+    site.sql("""CREATE TABLE users (id int PRIMARY KEY);
+        CREATE TABLE revisions (id int PRIMARY KEY, author int NOT NULL REFERENCES users (id));
+        CREATE TABLE pages (id int PRIMARY KEY, owner int REFERENCES users (id), latest int REFERENCES revisions (id));
+        CREATE TABLE tags (id int PRIMARY KEY, page int NOT NULL REFERENCES pages (id),
+                           maker int REFERENCES users (id) ON DELETE CASCADE);
+        INSERT INTO users VALUES (1), (2), (3);
+        INSERT INTO revisions VALUES (1, 1), (3, 3);
+        INSERT INTO pages VALUES (1, 2, 1), (2, 2, NULL);
+        INSERT INTO tags VALUES (1, 1, 2), (2, 2, 1), (3, 2, 3)""")
+
+
+def plan_of_user(site, user, *options):
+    return json.loads(site.purge("--table", "users", "--where", f"id = {user}", "--with-children", *options,
+                                 "--dry-run", "--json"))
+
+
+@case("sqlite", long=("sqlite", "postgres"))
+def test_rows_that_go_by_a_nullable_key_get_one_warning(site):
+    def warned_of(plan):
+        return [re.findall(r"\w+\.\w+", line["text"]) for line in plan["scope"]
+                if line["label"] == "warning" and "subject erase" in line["text"]]
+
+    create_wiki(site)
+    same(warned_of(plan_of_user(site, 1)), [["pages.latest"]])
+    same(warned_of(plan_of_user(site, 2)), [["pages.owner"]])
+    same(warned_of(plan_of_user(site, 3)), [])
+    same(warned_of(plan_of_user(site, 1, "--keep", "pages")), [])
+    same(warned_of(plan_of_user(site, 1, "--relation", "pages.latest=revisions")), [])
+    job = pathlib.Path(site.folder, "job.json")
+    job.write_text(json.dumps({"kind": "sql.purge-family", "store": site.url, "table": "users", "where": "id = 1",
+                               "relations": [dict(table="pages", column="latest", of="revisions",
+                                                  on_delete="set null")]}))
+    same(warned_of(json.loads(site.drover("run", str(job), "--dry-run", "--json"))), [])
+    site.drover("run", str(job), "--yes")
+    same(site.numbers("SELECT id FROM pages WHERE latest IS NULL"), [1, 2])
+
+
 @case("sqlite")
 def test_over_http_with_certificate(site):
     create_shop(site, 4)

@@ -154,6 +154,7 @@ static void add_link(struct family_db *db, struct family_link link)
         if (l->child == link.child && strcmp(l->from.text, link.from.text) == 0 &&
             strcmp(l->to.text, link.to.text) == 0 && strcmp(l->when, link.when) == 0) {
             l->action = link.action;
+            l->is_optional = link.is_optional;
             return;
         }
     }
@@ -218,6 +219,8 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
         family_columns_add(db, &l.to, family_column_need(db, parent, k->parent_column[i]));
         family_columns_add(db, &l.from, from);
         family_columns_add(db, &l.reset, k->is_reset[i] ? from : NULL);
+        l.is_optional |=
+            from != NULL && from->described->is_nullable && k->on_delete != DR_SQL_CASCADE;
     }
     l.from.has_period = k->has_period;
     l.action = action_of(m, job, k, &l);

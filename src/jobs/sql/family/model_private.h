@@ -47,6 +47,7 @@ struct family_link {
     const json_t *when_values; /* the same as the job has it, or NULL */
     const char *of_tenant;     /* the condition for the tenant's children, or NULL */
     bool is_declared;
+    bool is_optional;  /* a nullable foreign key that does not cascade, and no relation names it */
     bool is_inherited; /* from a link to a table that the child inherits from */
     bool is_boundary;  /* keeps the rows of other tenants */
     bool is_guard;     /* keeps the rows that a rollback could not put back */
@@ -77,8 +78,9 @@ struct family_table {
     struct family_columns handle; /* the key and all columns that links refer to */
     struct family_index *indexes;
     struct family_link *links, *links_up;
-    const char *seed;                   /* the condition that chooses rows of it, or NULL */
-    struct dr_sql_condition restorable; /* the rows that a rollback could put back */
+    const struct family_link *reached_by; /* census: the link that gave it its first rows */
+    const char *seed;                     /* the condition that chooses rows of it, or NULL */
+    struct dr_sql_condition restorable;   /* the rows that a rollback could put back */
     struct dr_sql_legal legal;
     struct family_layout *layouts;
     uint64_t stamp;

@@ -9,7 +9,7 @@
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
 
-enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30 };
+enum { INDENT_MAX = 16, TABLES_NAMED_MAX = 30, KEYS_NAMED_MAX = 5 };
 
 static bool has_action(const json_t *line, const char *action)
 {
@@ -110,6 +110,26 @@ static void add_warnings(struct dr_plan *p)
     }
 }
 
+/* Applications often set such a key to NULL themselves. In an erasure, the map has decided. */
+static void warn_of_optional_keys(struct dr_plan *p)
+{
+    const json_t *keys = json_object_get(p->extra, "optional");
+    const size_t count = json_array_size(keys);
+    struct dr_str names = {0};
+    if (count == 0 || p->request->is_preview || p->request->is_rehearsed) {
+        return;
+    }
+    for (size_t i = 0; i < count && i < KEYS_NAMED_MAX; i++) {
+        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(keys, i)));
+    }
+    dr_plan_add_scope(p, "warning",
+                      "rows are deleted through nullable foreign keys that do not cascade, and may "
+                      "belong to somebody else: %s%s. --keep TABLE keeps them and their parents; a "
+                      "job's relation with \"on_delete\": \"set null\" unlinks them. For a person, "
+                      "use drover subject erase",
+                      dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
+}
+
 static void add_undo_check(struct dr_plan *p)
 {
     const json_t *undo_check = json_object_get(p->extra, "promise");
@@ -185,6 +205,7 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_hash_keys(p);
     add_selection(p);
     add_tables(p, tree);
+    warn_of_optional_keys(p);
     add_warnings(p);
     add_undo_check(p);
     add_tree(p, tree);

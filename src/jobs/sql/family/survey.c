@@ -14,8 +14,9 @@ enum { BLOCK_BYTES = 4096 };
 struct tree {
     struct family_db *db;
     json_t *lines;
-    json_t *tables; /* [schema, name, rows that go] */
-    json_t *names;  /* of the tables that may be changed, in each form that can be protected */
+    json_t *tables;   /* [schema, name, rows that go] */
+    json_t *names;    /* of the tables that may be changed, in each form that can be protected */
+    json_t *optional; /* TABLE.COLUMN of the optional links by which rows go */
 };
 
 static const char *names_of(struct family_db *db, const struct family_columns *list,
@@ -98,6 +99,10 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                                l->is_declared, "action", actions[l->action], "rows",
                                (json_int_t)l->rows, "index", index, "advice",
                                index == NULL ? advice_of(db, l) : NULL));
+        if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
+            dr_json_push(&tree->optional,
+                         json_sprintf("%s.%s", l->child->shown, names_of(db, &l->from, "+")));
+        }
         if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
         }
@@ -144,8 +149,11 @@ static json_t *changing_json(const struct family_model *m)
 /* Takes the reference of `undo_check`. */
 static json_t *describe(const struct family_model *m, const json_t *job, json_t *undo_check)
 {
-    struct tree tree = {
-        .db = m->db, .lines = json_array(), .tables = json_array(), .names = json_array()};
+    struct tree tree = {.db = m->db,
+                        .lines = json_array(),
+                        .tables = json_array(),
+                        .names = json_array(),
+                        .optional = json_array()};
     json_int_t chosen = 0;
     json_int_t kept = 0;
     json_int_t rows = 0;
@@ -168,13 +176,14 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
         add_children(&tree, t, 1);
     }
     return json_pack(
-        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o}", "held",
-        (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
+        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o, s:o}",
+        "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
         tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(undo_check, "rehearsed"),
         "promise", undo_check, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
         tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
         json_object_get(job, "moment"), "spellings",
-        warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m));
+        warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m),
+        "optional", tree.optional);
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
