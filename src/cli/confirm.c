@@ -11,8 +11,10 @@
 #include "cli/look_cmd.h"
 #include "cli/served.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/nouns.h"
+#include "engine/plan/totals.h"
 
-enum { ANSWER_BYTES = 512, WHAT_BYTES = 512, STEPS_SHOWN = 6, FEW_ITEMS = 100 };
+enum { ANSWER_BYTES = 512, WHAT_BYTES = 1024, ITEMS_BYTES = 768, STEPS_SHOWN = 6, FEW_ITEMS = 100 };
 
 bool dr_cli_has_terminal(const struct dr_cli *c)
 {
@@ -152,28 +154,56 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
     return rc;
 }
 
-static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, bool will_run,
+static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, const json_t *summary,
                                json_t **out, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *summary = NULL;
-    DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
-    dr_cli_warn_of_parts(will_run ? summary : NULL);
     *out = json_incref(json_object_get(summary, "scope"));
     return *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : DR_OK;
 }
 
-/* Kinds with a fixed store change structure, so their size is given in steps. */
-static void describe(const struct dr_op *op, char *buf, size_t buf_bytes)
+/* "1 row of app.users and 266 rows of 12 other tables", with the tables in which the plan found
+ * items. It is split that way only if `items` is the plan's own count. */
+static const char *name_items(const struct dr_op *op, const json_t *summary, uint64_t items,
+                              char buf[ITEMS_BYTES])
 {
-    char count[DR_SHOW_ITEMS_BYTES];
+    char count[DR_SHOW_ITEMS_BYTES], rest[DR_SHOW_ITEMS_BYTES];
+    const json_t *layout = json_object_get(summary, "layout");
+    const json_t *lines = json_object_get(layout, op->source_op != 0 ? "tables" : "tree");
+    DR_AUTO(json)
+    json_t *sums = dr_plan_sum_by_table(lines != NULL ? lines : json_object_get(summary, "parts"));
+    const char *dot = strchr(op->target, '.');
+    const char *noun = dr_nouns_of(op->store_url)->collection;
+    const uint64_t own =
+        dr_json_get_count(sums, op->target) + (dot != NULL ? dr_json_get_count(sums, dot + 1) : 0);
+    const size_t tables = json_object_size(sums);
+    (void)dr_show_items(op, items, count);
+    if (tables < 2) {
+        (void)snprintf(buf, ITEMS_BYTES, "%s of %s", count, op->target);
+    } else if (own == 0) {
+        (void)snprintf(buf, ITEMS_BYTES, "%s in %zu %ss of %s", count, tables, noun, op->target);
+    } else if (items != dr_json_get_count(summary, "estimated")) {
+        (void)snprintf(buf, ITEMS_BYTES, "%s of %s and of related %ss", count, op->target, noun);
+    } else {
+        (void)snprintf(buf, ITEMS_BYTES, "%s of %s and %s of %zu other %s%s",
+                       dr_show_items(op, own, count), op->target,
+                       dr_show_items(op, items - own, rest), tables - 1, noun,
+                       tables > 2 ? "s" : "");
+    }
+    return buf;
+}
+
+/* Kinds with a fixed store change structure, so their size is given in steps. */
+static void describe(const struct dr_op *op, const json_t *summary, char *buf, size_t buf_bytes)
+{
+    char count[ITEMS_BYTES];
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     const struct dr_kind_words *say = dr_kinds_words(op->kind);
     if (kind != NULL && kind->fixed_store != NULL) {
         (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, op->target,
                        dr_human_count(op->steps, count, sizeof count));
     } else {
-        (void)snprintf(buf, buf_bytes, "This %s %s of %s%s.", say->does,
-                       dr_show_items(op, op->items_estimated, count), op->target,
+        (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
+                       name_items(op, summary, op->items_estimated, count),
                        op->is_irreversible ? ", permanently and without an archive" : "");
     }
 }
@@ -197,6 +227,8 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     if (check_accepted(c, dr_plan_scope(p->plan), err) != DR_OK) {
         return DR_REFUSED;
     }
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
     const bool shows_plan = will_ask(c) && !c->is_quiet;
     if (shows_plan) {
         DR_AUTO(str) struct dr_str out = {0};
@@ -204,8 +236,6 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
         dr_str_addc(&out, '\n');
         dr_cli_write(dr_str_text(&out), stderr);
     } else {
-        DR_AUTO(json) json_t *summary = NULL;
-        DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
         dr_cli_warn_of_parts(summary);
     }
     struct dr_op op = {.steps = dr_plan_step_count(p->plan),
@@ -215,7 +245,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
     dr_copy_text(op.target, sizeof op.target, dr_request_target(p->request));
     dr_copy_text(op.store_url, sizeof op.store_url, dr_or_empty(p->request->store_url));
-    describe(&op, what, sizeof what);
+    describe(&op, summary, what, sizeof what);
     return dr_cli_confirm_op(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, &op, err);
 }
 
@@ -231,8 +261,11 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
         c->place = DR_AT_NOTHING;
         return err->code;
     }
-    describe(op, what, sizeof what);
-    DR_TRY(read_scope(c, op, true, &scope, err));
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
+    dr_cli_warn_of_parts(summary);
+    describe(op, summary, what, sizeof what);
+    DR_TRY(read_scope(c, op, summary, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
     return dr_cli_confirm_op(c, scope, what, op, err);
 }
@@ -241,23 +274,26 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
                                      struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    char count[DR_SHOW_ITEMS_BYTES];
+    char count[ITEMS_BYTES];
     DR_AUTO(json) json_t *scope = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_err ignored = {0}; /* a scope that cannot be read must not prevent a rollback */
+    const bool is_read =
+        !c->is_yes && dr_job_read_summary(c->queue, op->id, &summary, &ignored) == DR_OK;
     if (to_step != 0) {
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
                        op->target, (long long)to_step);
     } else if (op->is_atomic || (op->archive_until == 0 && !op->is_irreversible)) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
-        (void)snprintf(what, sizeof what, "This puts back %s of %s.",
-                       dr_show_items(op, op->items_done, count), op->target);
+        (void)snprintf(what, sizeof what, "This puts back %s.",
+                       name_items(op, summary, op->items_done, count));
     }
     if (kind != NULL && kind->rollback_warning != NULL) {
         dr_cli_warn("%s", kind->rollback_warning);
     }
-    if (will_ask(c) && read_scope(c, op, false, &scope, &ignored) == DR_OK) {
+    if (is_read && will_ask(c) && read_scope(c, op, summary, &scope, &ignored) == DR_OK) {
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
     }
     return dr_cli_confirm_op(c, scope, what, op, err);

@@ -216,6 +216,29 @@ def the_table_as_typed_confirms_and_a_few_rows_take_a_yes(s):
     same(s.rows(), 101)
 
 
+FAMILY = f"{PURGE} 'id = 1' --with-children"
+
+
+def add_children(s):
+    for child in "tags", "links", "unused":
+        s.sql(f"CREATE TABLE {child} (id INTEGER PRIMARY KEY, event NOT NULL REFERENCES events)")
+        s.sql(f"CREATE INDEX {child}_event ON {child} (event)")
+    s.sql("INSERT INTO tags VALUES (1, 1), (2, 1), (3, 1)")
+    s.sql("INSERT INTO links VALUES (1, 1)")
+
+
+def a_question_counts_the_other_tables_apart(s):
+    def numbers(line, typed="", code=REFUSED):
+        return re.findall(r"\d+", re.search(r"This .*", s.answer(typed, line, code))[0])
+
+    add_children(s)
+    same(numbers("tenant drop --url sqlite:app.db --database main"), ["304", "3"])
+    same(numbers(FAMILY, "events", 0), ["1", "4", "2"])
+    same(numbers("rollback 1"), ["1", "4", "2"])
+    same(numbers("restore 1 --table events id=1"), ["5", "3"])
+    same(numbers(f"{PURGE} 'id = 2' --with-children"), ["1"])
+
+
 def colour_is_only_for_a_terminal(s):
     s.run(PURGE, "id <= 10", "-y")
     for line, code in ("status", 0), ("status 1", 0), ("status 9", NOT_FOUND):
@@ -337,6 +360,6 @@ CASES = {function.__name__: function for function in (
     a_rollback_is_timed_from_its_own_start)}
 for both in (last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
-             a_purge_ends_with_its_count_and_its_undo):
+             a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart):
     CASES |= here_and_at_a_daemon(both)
 sys.exit(run_each(CASES, open_site))

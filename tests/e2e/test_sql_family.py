@@ -621,6 +621,18 @@ def test_rows_that_go_by_a_nullable_key_get_one_warning(site):
 
 
 @case("sqlite")
+def test_a_table_that_two_keys_reach_is_counted_once_and_under_the_key_with_rows(site):
+    create_wiki(site)
+    plan = plan_of_user(site, 1)
+    above = {}
+    for line in plan["layout"]["tree"]:
+        above[line["depth"]] = line
+        assert not line["rows"] or not line["depth"] or above[line["depth"] - 1]["rows"], line
+    rows, = (line["text"] for line in plan["scope"] if line["label"] == "rows")
+    same(sorted(rows.split(", ")), ["1 of pages", "1 of revisions", "1 of users", "2 of tags"])
+
+
+@case("sqlite")
 def test_over_http_with_certificate(site):
     create_shop(site, 4)
     with serving("--data", site.data, "--no-catalog") as daemon:

@@ -9,6 +9,7 @@
 #include "base/json_build.h"
 #include "base/secret.h"
 #include "base/url.h"
+#include "engine/plan/totals.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192 };
@@ -84,6 +85,22 @@ static json_t *parts_json(const struct dr_plan *p)
                                "rehearsed_rows", clamp(part->rehearsed)));
     }
     return list;
+}
+
+json_t *dr_plan_sum_by_table(const json_t *lines)
+{
+    json_t *sums = json_object();
+    for (size_t i = 0; i < json_array_size(lines); i++) {
+        const json_t *line = json_array_get(lines, i);
+        const bool is_part = json_object_get(line, "collection") != NULL;
+        const char *table = dr_json_get_string(line, is_part ? "collection" : "table");
+        const char *action = dr_json_get_text(line, "action");
+        const uint64_t items = dr_json_get_count(line, is_part ? "estimated" : "rows");
+        if (items > 0 && (action == NULL || strcmp(action, "delete") == 0)) {
+            dr_json_put(&sums, table, json_integer(clamp(dr_json_get_count(sums, table) + items)));
+        }
+    }
+    return sums;
 }
 
 static json_t *step_json(const struct dr_plan_step *s)

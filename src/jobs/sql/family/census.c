@@ -184,6 +184,7 @@ static uint64_t grow_reached(struct family_model *m, struct family_table *t)
     uint64_t before = t->rows;
     for (struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
         if (l->action == FAMILY_DELETE && leads_to_rows(l)) {
+            t->reached_by = t->rows == 0 ? l : t->reached_by;
             l->rows += extend(m, t, REACHED, t->quoted, is_reached(m, l, t), &t->rows);
         }
     }

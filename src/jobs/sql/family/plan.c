@@ -6,6 +6,7 @@
 
 #include "engine/plan/builder.h"
 #include "engine/plan/columns.h"
+#include "engine/plan/totals.h"
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
 
@@ -55,15 +56,16 @@ static void add_tree(struct dr_plan *p, json_t *tree)
 /* A confirmation shows the scope without the tree, so the scope names the tables too. */
 static void add_tables(struct dr_plan *p, const json_t *tree)
 {
+    DR_AUTO(json) json_t *tables = dr_plan_sum_by_table(tree);
     struct dr_str text = {0};
     size_t count = 0;
-    for (size_t i = 0; i < json_array_size(tree); i++) {
-        const json_t *line = json_array_get(tree, i);
-        if (has_action(line, "delete") && dr_json_get_count(line, "rows") > 0 &&
-            ++count <= TABLES_NAMED_MAX) {
+    const char *table;
+    json_t *rows;
+    json_object_foreach(tables, table, rows)
+    {
+        if (++count <= TABLES_NAMED_MAX) {
             dr_str_addf(&text, "%s%s of %s", count > 1 ? ", " : "",
-                        dr_plan_count_text(p, dr_json_get_count(line, "rows")),
-                        dr_json_get_text(line, "table"));
+                        dr_plan_count_text(p, (uint64_t)json_integer_value(rows)), table);
         }
     }
     if (count > 0) {

@@ -67,10 +67,11 @@ static void add_names(struct tree *tree, const struct family_table *t)
     dr_json_push(&tree->names, json_sprintf("%s.%s", t->schema, t->name));
 }
 
-/* The model is built breadth first, so the first link to a table is on a shortest way to it. */
-static const struct family_link *nearest_link(const struct family_table *t)
+/* The link under which the table's children are listed: one that leads to rows, or else the first,
+ * which is on a shortest way because the model is built breadth first. Neither forms a cycle. */
+static const struct family_link *main_link(const struct family_table *t)
 {
-    const struct family_link *l = t->links_up;
+    const struct family_link *l = t->rows > 0 ? t->reached_by : t->links_up;
     while (l != NULL && l->action != FAMILY_DELETE) {
         l = l->next_up;
     }
@@ -106,7 +107,7 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
         if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
         }
-        if (l->child->seed == NULL && l == nearest_link(l->child)) {
+        if (l->child->seed == NULL && l == main_link(l->child)) {
             add_children(tree, l->child, depth + 1);
         }
     }
