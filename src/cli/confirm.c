@@ -28,7 +28,7 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
     const char *target = dr_json_get_string(question, "target");
     const char *table = dr_json_get_text(question, "table");
     const char *typed = dr_args_text(c->args, "table", dr_args_text(c->args, "collection", ""));
-    const char *wanted = table != NULL && strcmp(typed, table) == 0 ? table : target;
+    const char *wanted = table != NULL && strcmp(typed, target) != 0 ? table : target;
     const bool is_yes_no = dr_json_get_flag(question, "yes_no");
     if (c->is_yes) {
         return DR_OK;
@@ -57,10 +57,9 @@ enum dr_code dr_cli_ask(struct dr_cli *c, json_t *question, struct dr_err *err)
         (is_yes_no && (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0))) {
         return DR_OK;
     }
-    return is_yes_no
-               ? dr_fail(err, DR_REFUSED, "not confirmed; nothing was done")
-               : dr_fail(err, DR_REFUSED,
-                         "not confirmed: that is not the name \"%s\"; nothing was done", wanted);
+    return is_yes_no ? dr_fail(err, DR_REFUSED, "not confirmed; nothing was done")
+                     : dr_fail(err, DR_REFUSED,
+                               "not confirmed: that is not \"%s\"; nothing was done", wanted);
 }
 
 static json_t *question_of(const char *what, const char *target)
@@ -90,6 +89,9 @@ enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char
     /* The name of a bucket or a host has dots too. */
     if (dot != NULL && dot[1] != '\0' && dr_is_listed(dr_show_noun(op), "rows documents")) {
         dr_json_put(&question, "table", dr_show_text_json(dot + 1));
+    }
+    if (strcmp(op->kind, "subject.erase") == 0) { /* its target is a count, not a name */
+        dr_json_put(&question, "table", json_string("yes"));
     }
     /* A restore overwrites nothing. */
     if (op->source_op != 0 && op->items_estimated <= FEW_ITEMS) {
@@ -181,7 +183,7 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
         (void)snprintf(buf, ITEMS_BYTES, "%s of %s", count, op->target);
     } else if (own == 0) {
         (void)snprintf(buf, ITEMS_BYTES, "%s in %zu %ss of %s", count, tables, noun, op->target);
-    } else if (items != dr_json_get_count(summary, "estimated")) {
+    } else if (items != dr_json_get_count(summary, "estimated") || items < own) {
         (void)snprintf(buf, ITEMS_BYTES, "%s of %s and of related %ss", count, op->target, noun);
     } else {
         (void)snprintf(buf, ITEMS_BYTES, "%s of %s and %s of %zu other %s%s",
@@ -190,6 +192,14 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
                        tables > 2 ? "s" : "");
     }
     return buf;
+}
+
+/* What is held is only renamed at first, so it can come back without an archive. */
+static bool has_hold(const json_t *summary)
+{
+    DR_AUTO(str) struct dr_str line = {0};
+    dr_plan_print_scope(json_object_get(summary, "scope"), "hold", &line);
+    return line.len > 0;
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */
@@ -204,7 +214,9 @@ static void describe(const struct dr_op *op, const json_t *summary, char *buf, s
     } else {
         (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
                        name_items(op, summary, op->items_estimated, count),
-                       op->is_irreversible ? ", permanently and without an archive" : "");
+                       !op->is_irreversible ? ""
+                       : has_hold(summary)  ? " when the hold ends, without an archive"
+                                            : ", permanently and without an archive");
     }
 }
 
@@ -284,7 +296,8 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     if (to_step != 0) {
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
                        op->target, (long long)to_step);
-    } else if (op->is_atomic || (op->archive_until == 0 && !op->is_irreversible)) {
+    } else if (op->is_atomic ||
+               (op->archive_until == 0 && (!op->is_irreversible || has_hold(summary)))) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
         (void)snprintf(what, sizeof what, "This puts back %s.",

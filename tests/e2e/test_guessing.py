@@ -212,7 +212,7 @@ def the_table_as_typed_confirms_and_a_few_rows_take_a_yes(s):
     s.answer("y", "rollback 2", code=REFUSED)
     same(s.rows(), 90)
     s.answer("y", "restore 1 id=7")
-    s.answer("events", "rollback 2")
+    assert "Type events " in s.answer("events", "rollback 2")
     same(s.rows(), 101)
 
 
@@ -229,14 +229,46 @@ def add_children(s):
 
 def a_question_counts_the_other_tables_apart(s):
     def numbers(line, typed="", code=REFUSED):
-        return re.findall(r"\d+", re.search(r"This .*", s.answer(typed, line, code))[0])
+        return re.findall(r"\d+", re.search(r"This .*?\. ", s.answer(typed, line, code))[0])
 
     add_children(s)
     same(numbers("tenant drop --url sqlite:app.db --database main"), ["304", "3"])
     same(numbers(FAMILY, "events", 0), ["1", "4", "2"])
     same(numbers("rollback 1"), ["1", "4", "2"])
-    same(numbers("restore 1 --table events id=1"), ["5", "3"])
+    same(numbers("restore 1 --table events id=1"), ["1", "4", "2"])
     same(numbers(f"{PURGE} 'id = 2' --with-children"), ["1"])
+
+
+def an_ending_leaves_out_what_is_zero_or_empty(s):
+    add_children(s)
+    said = s.run(f"{FAMILY} -y").stderr
+    assert "links" in said and "unused" not in said, said
+    whole = s.run("report 1").stdout
+    assert re.search(r"^unused +0", whole, re.M), whole
+
+
+def a_held_drop_is_not_called_permanent(s):
+    drop = "sql purge --url sqlite:app.db --table events --mode drop --irreversible --hold"
+    held, at_once = (s.answer("", f"{drop} {hold}", code=REFUSED) for hold in ("7d", "0s"))
+    assert "drover rollback" in held and not re.search("NONE|permanent", held), held
+    assert "NONE" in at_once and "permanent" in at_once, at_once
+
+
+def an_erasure_takes_a_yes_and_no_advice_for_purges(s):
+    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER REFERENCES events)")
+    s.sql("INSERT INTO tags VALUES (1, 1)")
+    (s.folder / "map.yaml").write_text("""identities: [id]
+places:
+  events: {store: 'sqlite:app.db', find: {id: id}, children: {tags: {owners: [event]}}}
+""")
+    s.answer("y", "subject erase --map map.yaml id=1", code=REFUSED)
+    for typed in "yes", "1 person":
+        said = s.answer(typed, "subject erase --map map.yaml id=1")
+        assert "Type yes " in said and not re.search(r"  -$", said.partition("to go on")[2], re.M), said
+        assert "--keep" not in said and re.search(r"^note +-$", s.run("report last").stdout, re.M)
+        same((s.rows(), s.sql("SELECT * FROM tags")), (299, []))
+        assert "Type yes " in s.answer(typed, "rollback last")
+        same(s.rows(), 300)
 
 
 def colour_is_only_for_a_terminal(s):
@@ -357,7 +389,8 @@ CASES = {function.__name__: function for function in (
     a_wrong_guess_gets_advice_and_runs_nothing, all_advice_names_what_exists, one_name_is_shown_and_the_old_one_works,
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
-    a_rollback_is_timed_from_its_own_start)}
+    a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
+    a_held_drop_is_not_called_permanent, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
              a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart):

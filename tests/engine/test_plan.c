@@ -16,12 +16,12 @@ static void drop_walks_every_chunk_and_verifies_it(void **state)
     struct world *w = make_world("tenant.drop");
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 erase w0 100 erase acme.events hashed chunk [MinKey, 0) on s1\n"
-                 "2 1 erase w0 100 erase acme.events hashed chunk [0, MaxKey) on s2\n"
-                 "3 1 erase w0 100 erase acme.orders chunk [MinKey, 10) on s1\n"
-                 "4 1 erase w0 100 erase acme.orders chunk [10, 20) on s2\n"
-                 "5 1 erase w0 100 erase acme.orders chunk [20, MaxKey) on s1\n"
-                 "6 1 erase w0 5 erase acme.settings on s1\n"
+                 "1 1 erase w0 100 delete acme.events hashed chunk [MinKey, 0) on s1\n"
+                 "2 1 erase w0 100 delete acme.events hashed chunk [0, MaxKey) on s2\n"
+                 "3 1 erase w0 100 delete acme.orders chunk [MinKey, 10) on s1\n"
+                 "4 1 erase w0 100 delete acme.orders chunk [10, 20) on s2\n"
+                 "5 1 erase w0 100 delete acme.orders chunk [20, MaxKey) on s1\n"
+                 "6 1 erase w0 5 delete acme.settings on s1\n"
                  "7 3 verify w1 0 verify acme.events hashed chunk [MinKey, 0) on s1\n"
                  "8 3 verify w2 0 verify acme.events hashed chunk [0, MaxKey) on s2\n"
                  "9 3 verify w3 0 verify acme.orders chunk [MinKey, 10) on s1\n"
@@ -50,7 +50,7 @@ static void step_texts_are_exact(void **state)
     w->collection[2].create_text = "CREATE TABLE \"acme.settings\"(id)";
     plan_ok(w);
     expect_steps(w, true,
-                 "1 1 erase w0 5 erase acme.settings on s1\n"
+                 "1 1 erase w0 5 delete acme.settings on s1\n"
                  "  + {\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":"
                  "\"acme.settings\",\"epoch\":7,\"node\":\"s1\"}}\n"
                  "  - {\"do\":\"restore\"}\n  ! NULL\n"
@@ -80,8 +80,8 @@ static void referred_collections_come_after_those_that_refer(void **state)
     w->tenant_drop.drop_when_empty = true;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 erase w0 5 erase acme.settings on s1\n"
-                 "2 2 erase w0 100 erase acme.orders chunk [MinKey, MaxKey) on s1\n"
+                 "1 1 erase w0 5 delete acme.settings on s1\n"
+                 "2 2 erase w0 100 delete acme.orders chunk [MinKey, MaxKey) on s1\n"
                  "3 3 verify w2 0 verify acme.orders chunk [MinKey, MaxKey) on s1\n"
                  "4 3 verify w1 0 verify acme.settings on s1\n"
                  "5 5 command w0 0 drop empty acme.settings on s1\n"
@@ -98,7 +98,7 @@ static void purge_by_shard_key_takes_only_chunks_that_can_match(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 erase w0 1 erase acme.orders chunk [10, 20) on s2\n"
+        "1 1 erase w0 1 delete acme.orders chunk [10, 20) on s2\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"shard-range\",\"collection\":"
         "\"acme.orders\",\"epoch\":7,\"filter\":{\"customer\":{\"ge\":12,\"lt\":20}},"
         "\"from\":[10],\"key\":[\"customer\"],\"live\":true,\"node\":\"s2\",\"upto\":[20]}}\n"
@@ -179,8 +179,8 @@ static void purge_by_index_prefers_unique_then_more_fields(void **state)
     w->chunk[1][2].is_rows_known = false;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 erase w0 2? erase acme.orders by index a_one on s1\n"
-                 "2 1 erase w0 1 erase acme.orders by index a_one on s2\n"
+                 "1 1 erase w0 2? delete acme.orders by index a_one on s1\n"
+                 "2 1 erase w0 1 delete acme.orders by index a_one on s2\n"
                  "3 3 verify w1 0 verify acme.orders by index a_one on s1\n"
                  "4 3 verify w2 0 verify acme.orders by index a_one on s2\n");
     free_world(w);
@@ -209,7 +209,7 @@ static void temporary_index_is_made_used_and_removed(void **state)
         "\"a\\\"b\"}\n"
         "  - {\"action\":\"drop_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\"}\n  ! "
         "{\"action\":\"drop_index\",\"table\":\"acme.settings\",\"index\":\"%.*s\"}\n"
-        "2 1 erase w1 0 erase acme.settings by index %.*s on s1\n",
+        "2 1 erase w1 0 delete acme.settings by index %.*s on s1\n",
         length, name, length, name, length, name, length, name);
     assert_memory_equal(dr_str_text(&text), expected, strlen(expected));
     (void)snprintf(expected, sizeof expected,
@@ -243,8 +243,8 @@ static void reading_everything_needs_consent(void **state)
     plan_ok(w);
     expect_part(w, DR_BY_BROADCAST, "asks 2 nodes");
     expect_steps(w, false,
-                 "1 1 erase w0 2 erase acme.orders by reading all on s1\n"
-                 "2 1 erase w0 1 erase acme.orders by reading all on s2\n"
+                 "1 1 erase w0 2 delete acme.orders by reading all on s1\n"
+                 "2 1 erase w0 1 delete acme.orders by reading all on s2\n"
                  "3 3 verify w1 0 verify acme.orders by reading all on s1\n"
                  "4 3 verify w2 0 verify acme.orders by reading all on s2\n");
     name_collection(w, "settings");

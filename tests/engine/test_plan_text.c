@@ -130,12 +130,12 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "acme.settings  shard-range   high            2          5          5\n"
         "    why: unsharded: walks the primary key on s1\n"
         "\n"
-        "#  STAGE  NODE  STEP                                                  ITEMS  UNDO\n"
-        "1      1  s1    erase acme.events hashed chunk [MinKey, 0) on s1  1,234,567  from the "
+        "#  STAGE  NODE  STEP                                                   ITEMS  UNDO\n"
+        "1      1  s1    delete acme.events hashed chunk [MinKey, 0) on s1  1,234,567  from the "
         "archive\n"
-        "2      1  s2    erase acme.events hashed chunk [0, MaxKey) on s2        100  from the "
+        "2      1  s2    delete acme.events hashed chunk [0, MaxKey) on s2        100  from the "
         "archive\n"
-        "3      1  s1    erase acme.orders chunk [MinKey, 10) on s1              100  from the "
+        "3      1  s1    delete acme.orders chunk [MinKey, 10) on s1              100  from the "
         "archive\n"
         "   ... and 9 more\n"
         "\n"
@@ -197,10 +197,10 @@ static void print_cuts_titles_at_a_character(void **state)
     plan_ok(w);
     print_plan(w, true, 0, &text);
     const char *cut = strstr(dr_str_text(&text), "\xc3\xbc...");
-    const char *title = strstr(dr_str_text(&text), "erase acme.");
+    const char *title = strstr(dr_str_text(&text), "delete acme.");
     assert_non_null(cut); /* after a whole character */
     assert_non_null(title);
-    assert_int_equal(cut + 2 - title, 11 + 2 * (90 - 11 - 3)); /* the column is full */
+    assert_int_equal(cut + 2 - title, 12 + 2 * (90 - 12 - 3)); /* the column is full */
     assert_has(cut, "...      5  ");
     dr_str_fini(&text);
     free_world(w);

@@ -11,12 +11,12 @@ static void a_step_for_each_chunk_and_one_for_a_plain_collection(void **state)
     struct world *w = make_world(JOB "}", NO_EXTRA);
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 100 erase acme.events hashed chunk [MinKey, 0) on a\n"
-                 "2 1 w0 100 erase acme.events hashed chunk [0, MaxKey) on b\n"
-                 "3 1 w0 100 erase acme.orders chunk [MinKey, 10) on a\n"
-                 "4 1 w0 100 erase acme.orders chunk [10, 20) on b\n"
-                 "5 1 w0 100 erase acme.orders chunk [20, MaxKey) on a\n"
-                 "6 1 w0 5 erase acme.settings on a\n"
+                 "1 1 w0 100 delete acme.events hashed chunk [MinKey, 0) on a\n"
+                 "2 1 w0 100 delete acme.events hashed chunk [0, MaxKey) on b\n"
+                 "3 1 w0 100 delete acme.orders chunk [MinKey, 10) on a\n"
+                 "4 1 w0 100 delete acme.orders chunk [10, 20) on b\n"
+                 "5 1 w0 100 delete acme.orders chunk [20, MaxKey) on a\n"
+                 "6 1 w0 5 delete acme.settings on a\n"
                  "7 1 w1 0 verify acme.events hashed chunk [MinKey, 0) on a\n"
                  "8 1 w2 0 verify acme.events hashed chunk [0, MaxKey) on b\n"
                  "9 1 w3 0 verify acme.orders chunk [MinKey, 10) on a\n"
@@ -44,7 +44,7 @@ static void views_and_system_collections_are_left_alone_with_the_reason(void **s
     w->survey.collection_count = 4;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 5 erase acme.settings on a\n2 1 w1 0 verify acme.settings on a\n");
+                 "1 1 w0 5 delete acme.settings on a\n2 1 w1 0 verify acme.settings on a\n");
     assert_names(part_of(w, "acme.events")->warning, "view");
     assert_has(part_of(w, "acme.orders")->warning, "system");
     assert_has(part_of(w, "acme.meters")->warning, "a time series of this version");
@@ -62,7 +62,7 @@ static void named_ones_that_cannot_be_erased_are_refused(void **state)
     refuse(w, DR_REFUSED, "acme.orders *system");
     w = make_world(ORDERS "}",
                    "{\"collections\":{\"acme.orders\":{\"why_not\":\"capped before 5.0\"}}}");
-    refuse(w, DR_REFUSED, "acme.orders cannot be erased document by document: capped before 5.0");
+    refuse(w, DR_REFUSED, "acme.orders cannot be deleted document by document: capped before 5.0");
     w = make_world(JOB ",\"collections\":[\"gone\"]}", NO_EXTRA);
     refuse(w, DR_NOT_FOUND, "acme.gone: ");
     w = make_world(JOB "}", NO_EXTRA);
@@ -76,7 +76,7 @@ static void only_named_collections_are_worked_on(void **state)
     struct world *w = make_world(JOB ",\"collections\":[\"settings\"]}", NO_EXTRA);
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 5 erase acme.settings on a\n2 1 w1 0 verify acme.settings on a\n");
+                 "1 1 w0 5 delete acme.settings on a\n2 1 w1 0 verify acme.settings on a\n");
     assert_int_equal(dr_plan_part_count(w->plan), 1);
     free_world(w);
 }
@@ -96,9 +96,9 @@ static void a_chunk_that_could_not_be_counted_is_still_erased(void **state)
     w->collection[ORDERS_AT].warning = "dataSize failed";
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 100 erase acme.orders chunk [MinKey, 10) on a\n"
-                 "2 1 w0 106? erase acme.orders chunk [10, 20) on b\n"
-                 "3 1 w0 106? erase acme.orders chunk [20, MaxKey) on a\n"
+                 "1 1 w0 100 delete acme.orders chunk [MinKey, 10) on a\n"
+                 "2 1 w0 106? delete acme.orders chunk [10, 20) on b\n"
+                 "3 1 w0 106? delete acme.orders chunk [20, MaxKey) on a\n"
                  "4 1 w1 0 verify acme.orders chunk [MinKey, 10) on a\n"
                  "5 1 w2 0 verify acme.orders chunk [10, 20) on b\n"
                  "6 1 w3 0 verify acme.orders chunk [20, MaxKey) on a\n");
@@ -121,7 +121,7 @@ static void completed_shards_are_left_out_until_asked_again(void **state)
     w->chunk[ORDERS_AT][0].rows = w->chunk[ORDERS_AT][2].rows = 0;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 100 erase acme.orders chunk [10, 20) on b\n"
+                 "1 1 w0 100 delete acme.orders chunk [10, 20) on b\n"
                  "2 1 w1 0 verify acme.orders chunk [10, 20) on b\n");
     const char *warning = part_of(w, "acme.orders")->warning;
     assert_has(warning, "completed on a (2026-11-21T10:00Z) per status documents; --again");
@@ -175,7 +175,7 @@ static void the_database_goes_last_and_only_with_all_of_its_collections(void **s
     w->survey.collection_count = 1;
     plan_ok(w);
     expect_steps(w, true,
-                 "1 1 w0 5 erase acme.settings on a\n"
+                 "1 1 w0 5 delete acme.settings on a\n"
                  "  + {\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":"
                  "\"acme.settings\",\"epoch\":7,\"node\":\"a\"}}\n"
                  "  - {\"do\":\"restore\"}\n  ! NULL\n"
@@ -240,7 +240,7 @@ static void the_balancer_rests_and_is_put_back_whatever_happens(void **state)
                     "  ! " NO_BALANCE(
                         "$unset",
                         "\"\"") "\n"
-                                "2 1 w0 100 erase acme.orders chunk [MinKey, MaxKey) on a\n"
+                                "2 1 w0 100 delete acme.orders chunk [MinKey, MaxKey) on a\n"
                                 "  + "
                                 "{\"archive\":true,\"range\":{\"access\":\"shard-range\","
                                 "\"collection\":"

@@ -38,8 +38,8 @@ static void a_filter_on_the_shard_key_takes_only_the_surveyed_chunks(void **stat
     w->collection[ORDERS_AT].chunk_count = 2;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 15? erase acme.orders chunk [MinKey, 10) on a\n"
-                 "2 1 w0 15? erase acme.orders chunk [20, MaxKey) on a\n"
+                 "1 1 w0 15? delete acme.orders chunk [MinKey, 10) on a\n"
+                 "2 1 w0 15? delete acme.orders chunk [20, MaxKey) on a\n"
                  "3 1 w1 0 verify acme.orders chunk [MinKey, 10) on a\n"
                  "4 1 w2 0 verify acme.orders chunk [20, MaxKey) on a\n");
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_CHUNK_RANGE);
@@ -76,7 +76,7 @@ static void steps_refer_to_the_filter_and_the_hash_covers_it(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 w0 30 erase acme.orders by index status_1 on a\n"
+        "1 1 w0 30 delete acme.orders by index status_1 on a\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"index\",\"collection\":"
         "\"acme.orders\",\"epoch\":7,\"index\":\"status_1\",\"live\":true,\"node\":\"a\",\"spec\":"
         "\"request\"}}\n"
@@ -108,9 +108,9 @@ static void reading_everything_needs_consent(void **state)
     plan_ok(w);
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_FULL_SCAN);
     expect_steps(w, false,
-                 "1 1 w0 10? erase acme.orders chunk [MinKey, 10) on a\n"
-                 "2 1 w0 10? erase acme.orders chunk [10, 20) on b\n"
-                 "3 1 w0 10? erase acme.orders chunk [20, MaxKey) on a\n"
+                 "1 1 w0 10? delete acme.orders chunk [MinKey, 10) on a\n"
+                 "2 1 w0 10? delete acme.orders chunk [10, 20) on b\n"
+                 "3 1 w0 10? delete acme.orders chunk [20, MaxKey) on a\n"
                  "4 1 w1 0 verify acme.orders chunk [MinKey, 10) on a\n"
                  "5 1 w2 0 verify acme.orders chunk [10, 20) on b\n"
                  "6 1 w3 0 verify acme.orders chunk [20, MaxKey) on a\n");
@@ -123,7 +123,7 @@ static void a_sharded_index_is_one_walk_through_the_router(void **state)
     struct world *w = make_filtered(FILTERED "}", SURVEYED("indexed", ",\"index\":\"status_1\""));
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 w0 30 erase acme.orders by index status_1 on a\n"
+                 "1 1 w0 30 delete acme.orders by index status_1 on a\n"
                  "2 1 w1 0 verify acme.orders by index status_1 on a\n");
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_INDEXED);
     free_world(w);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/documents.h"
 
@@ -284,6 +285,20 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     return true;
 }
 
+/* Whether the row has counts, all of them are 0, and it does not say "not verified". */
+static bool is_zero_row(json_t *row)
+{
+    const char *key;
+    json_t *value;
+    bool has_counts = false, has_items = false;
+    json_object_foreach(row, key, value)
+    {
+        has_counts = has_counts || json_is_integer(value);
+        has_items = has_items || json_integer_value(value) != 0;
+    }
+    return has_counts && !has_items && !json_is_false(json_object_get(row, "verified"));
+}
+
 static void print_list(json_t *list, struct dr_str *out)
 {
     struct dr_column column[DR_COLUMNS_MAX];
@@ -347,11 +362,18 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
     }
     json_object_foreach(facts, key, value)
     {
+        const bool is_totals = dr_is_listed(key, "tables stores places");
+        for (size_t i = json_array_size(value); !with_zeros && is_totals && i-- > 0;) {
+            if (is_zero_row(json_array_get(value, i))) {
+                (void)json_array_remove(value, i);
+            }
+        }
         if (json_array_size(value) > 0) {
             print_list(value, out);
             continue;
         }
-        if (!with_zeros && json_is_integer(value) && json_integer_value(value) == 0) {
+        if (!with_zeros && !json_is_string(value) && !json_is_boolean(value) &&
+            json_integer_value(value) == 0) { /* also null, and an empty list */
             continue;
         }
         dr_str_addf(out, "%-*s", LABEL_WIDTH, label_of(key, word));

@@ -114,7 +114,7 @@ static void add_schedule(struct dr_plan *p)
         add_hold(p, start);
     } else if (r->irreversible) {
         dr_plan_add_scope(p, "archive", "none; what is %s cannot be put back",
-                          p->request->mask != NULL ? "masked" : "erased");
+                          r->mask != NULL ? "masked" : r->kind->say.done);
     } else if (r->archive_days > 0 && r->source_op == 0) {
         add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
                    " or later (counted from the end of the run)");

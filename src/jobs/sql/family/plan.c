@@ -173,7 +173,7 @@ static void add_steps(struct dr_plan *p, bool is_one_stage)
          .query = command(p, "erase"),
          .rollback_query = p->request->irreversible ? NULL : command(p, "restore"),
          .estimated = dr_json_get_count(p->extra, "rows"),
-         .title = "erase, children before parents"},
+         .title = "delete, children before parents"},
         {.kind = DR_STEP_VERIFY,
          .query = command(p, "verify"),
          .rollback_query = DR_PLAN_UNDO_NOTHING,
