@@ -251,7 +251,10 @@ def a_held_drop_is_not_called_permanent(s):
     drop = "sql purge --url sqlite:app.db --table events --mode drop --irreversible --hold"
     held, at_once = (s.answer("", f"{drop} {hold}", code=REFUSED) for hold in ("7d", "0s"))
     assert "drover rollback" in held and not re.search("NONE|permanent", held), held
-    assert "NONE" in at_once and "permanent" in at_once, at_once
+    (s.folder / "job").write_text(json.dumps({"kind": "sql.purge", "store": "sqlite:app.db", "table": "events",
+                                              "mode": "drop", "irreversible": True, "hold_until": 1700000000000}))
+    for said in at_once, s.answer("", "run job", code=REFUSED):
+        assert "NONE" in said and "permanent" in said, said
 
 
 def an_erasure_takes_a_yes_and_no_advice_for_purges(s):
