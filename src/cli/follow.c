@@ -380,14 +380,13 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
     uint64_t held = 0;
     struct dr_err ignored = {0};
     if (dr_queue_held(c->queue, op->id, &held, &ignored) == DR_OK && held > 0) {
-        dr_cli_say(c, "%s stay%s because of legal holds; see drover legal-hold list",
-                   dr_show_items(op, held, count), held == 1 ? "s" : "");
+        dr_cli_warn("%s stay%s because of legal holds; see drover legal-hold list",
+                    dr_show_items(op, held, count), held == 1 ? "s" : "");
     }
     if (dr_queue_late(c->queue, op->id, &late, &ignored) == DR_OK && late > 0) {
-        dr_cli_say(c,
-                   "%s still match%s: written or changed during the run, or referred to by other "
-                   "data; the next run tries again",
-                   dr_show_items(op, late, count), late == 1 ? "es" : "");
+        dr_cli_warn("%s still match%s: written or changed during the run, or referred to by other "
+                    "data; the next run tries again",
+                    dr_show_items(op, late, count), late == 1 ? "es" : "");
     }
 }
 
@@ -445,6 +444,10 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);
         return;
+    }
+    if (dr_show_not_restored(op) > 0) {
+        dr_cli_warn("%s did not come back; see drover report %lld",
+                    dr_show_items(op, dr_show_not_restored(op), done), (long long)op->id);
     }
     if (op->status == DR_O_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
         dr_cli_say(c, "its run time is over; the next run of the same command does the rest");

@@ -109,7 +109,7 @@ static void record_manifests(struct dr_cli *c)
 {
     struct dr_err err = {0};
     if (dr_custody_record(c->queue, &err) != DR_OK) {
-        dr_cli_say(c, "an archive's manifest could not be written: %s", err.msg);
+        dr_cli_warn("an archive's manifest could not be written: %s", err.msg);
     }
 }
 

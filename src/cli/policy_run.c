@@ -66,20 +66,18 @@ static enum dr_exit exit_of_run(const json_t *run)
 static void say_run(const struct dr_cli *c, const json_t *run)
 {
     char items[DR_SHOW_ITEMS_BYTES];
-    char held[2 * DR_SHOW_ITEMS_BYTES] = "";
     const char *name = dr_json_get_string(run, "policy");
     const char *reason = dr_json_get_string(run, "reason");
     const long long op_id = dr_json_get_integer(run, "operation");
     if (dr_json_get_count(run, "held") > 0) {
-        (void)snprintf(held, sizeof held, " (%s held)",
-                       dr_human_count(dr_json_get_count(run, "held"), items, sizeof items));
+        dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
+                    dr_show_items(&(struct dr_op){0}, dr_json_get_count(run, "held"), items));
     }
     (void)dr_show_items(&(struct dr_op){0}, dr_json_get_count(run, "items"), items);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
-        dr_cli_say(c, "policy %s: nothing is due%s%s%s", name, held, reason[0] != '\0' ? "; " : "",
-                   reason);
+        dr_cli_say(c, "policy %s: nothing is due%s%s", name, reason[0] != '\0' ? "; " : "", reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
-        dr_cli_say(c, "policy %s: %s in operation %lld%s%s", name, items, op_id, held,
+        dr_cli_say(c, "policy %s: %s in operation %lld%s", name, items, op_id,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
                                               : "");
     } else if (has_status(run, "waiting")) {

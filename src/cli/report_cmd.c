@@ -224,6 +224,8 @@ enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_
 {
     DR_AUTO(str) struct dr_str line = {0};
     if (c->is_json || c->is_quiet) {
+        dr_plan_print_scope(json_object_get(result, "scope"), "held", &line);
+        dr_cli_write(line.len > 0 ? "warning: " : "", stderr);
         dr_plan_print_scope(json_object_get(result, "scope"), "warning", &line);
     } else {
         dr_plan_print_nothing_due(result, &line);

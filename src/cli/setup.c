@@ -51,10 +51,9 @@ static enum dr_code load_config(struct dr_cli *c, struct dr_err *err)
         const enum dr_code found =
             dr_config_find(c->data_dir, beside, sizeof beside, &has_foreign, err);
         if (has_foreign) {
-            dr_cli_say(c,
-                       "warning: %s/%s is ignored, because it looks like another program's; if it "
-                       "is drover's, name it with --config",
-                       c->data_dir, DR_CONFIG_COMMON_NAME);
+            dr_cli_warn("%s/%s is ignored, because it looks like another program's; if it "
+                        "is drover's, name it with --config",
+                        c->data_dir, DR_CONFIG_COMMON_NAME);
         }
         if (found != DR_OK || beside[0] == '\0') {
             return found;

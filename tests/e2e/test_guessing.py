@@ -81,6 +81,13 @@ class Site:
         self.env |= {"DROVER_SERVER": f"http://{address}", "DROVER_DATA": f"{self.folder}/client"}
         self.run("status --server-wait 2m")
 
+    def write_policy(self):
+        self.sql("ALTER TABLE events ADD at TIMESTAMP DEFAULT '2001-01-01 00:00:00'")
+        (self.folder / "policies.yaml").write_text(json.dumps({"policies": {"old": {
+            "store": f"sqlite:{self.folder}/app.db", "table": "events", "field": "at", "older_than": "1d",
+            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "03:00"}}}))
+        self.env["DROVER_POLICIES"] = f"{self.folder}/policies.yaml"
+
     def interrupt(self):
         self.run(PURGE, "id <= 200", "-y", "--batch-max", "10", code=KILLED, DROVER_FAULT="erase.after@2=kill")
 
@@ -378,6 +385,21 @@ def a_purge_ends_with_its_count_and_its_undo(s):
     said += s.run("rollback 1 -n").stdout + s.run("rollback 1 -y").stderr
     noise = r"NODE|CHUNKS|ERROR|TOTAL|VACUUM|ETA 0|wish|\b0 (put|conf|misf)|conflicts: 0|\b1 (rows|items)"
     assert not re.search(noise, said), said
+
+
+def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
+    def warns(line, *words):
+        done = s.run(line, *words, "-y", "--quiet")
+        same((done.stdout, done.stderr[:9]), ("", "warning: "), line)
+        return done.stderr
+    same(s.run(PURGE, "id <= 10", "-y", "--quiet").stderr, "")
+    s.sql("INSERT INTO events VALUES (7, 'new', NULL)")
+    assert "drover report 2" in warns("restore 1 id=7")
+    assert "drover report 1" in warns("rollback 1")
+    s.run("legal-hold add h --url sqlite:app.db --table events --where 'id = 3' --note case")
+    for _ in "some are due", "nothing is due":
+        assert re.search(r"1 (selected )?row stays", warns(PURGE, "id <= 10"))
+    same(s.run(PURGE, "id = 20", "-y", "--quiet").stderr, "")
 
 
 def a_rollback_is_timed_from_its_own_start(s):

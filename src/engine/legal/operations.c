@@ -66,8 +66,10 @@ enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struc
     }
     const char *text = dr_plan_take_text(p, &names);
     if (p->held > 0) {
-        dr_plan_add_scope(p, "held", "%s selected %s stay; legal holds on this store: %s",
-                          dr_plan_count_text(p, p->held), p->request->kind->say.items, text);
+        const char *noun = p->request->kind->say.items;
+        dr_plan_add_scope(p, "held", "%s selected %.*s stay%s; legal holds on this store: %s",
+                          dr_plan_count_text(p, p->held), (int)strlen(noun) - (p->held == 1), noun,
+                          p->held == 1 ? "s" : "", text);
     } else {
         dr_plan_add_scope(p, "legal holds", "%s; what they hold stays", text);
     }
