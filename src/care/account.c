@@ -262,6 +262,7 @@ static char *show_pair(uint64_t done, uint64_t total, char *buf, size_t buf_byte
 struct widths {
     int collection, node, chunks, items; /* 0: the column is left out */
     bool is_undo;                        /* the table counts what was put back */
+    bool is_interrupted;
 };
 
 struct cells {
@@ -269,9 +270,11 @@ struct cells {
     char chunks[PAIR_BYTES], items[PAIR_BYTES];
 };
 
-static struct cells cells_of(const struct dr_account_row *r, bool is_undo)
+static struct cells cells_of(const struct dr_account_row *r, const struct widths *w)
 {
-    struct cells c = {.status = dr_row_status_name(r->status)};
+    const bool is_undo = w->is_undo;
+    const bool is_cut = w->is_interrupted && r->status == DR_ROW_IN_PROGRESS;
+    struct cells c = {.status = is_cut ? DR_SHOW_INTERRUPTED : dr_row_status_name(r->status)};
     if (is_undo && r->status == DR_ROW_PENDING) {
         c.status = r->steps_undone > 0 ? "rolled back" : "untouched";
     }
@@ -289,7 +292,7 @@ static int wider(int width, const char *text)
 
 static void measure_row(struct widths *w, const struct dr_account_row *r)
 {
-    const struct cells c = cells_of(r, w->is_undo);
+    const struct cells c = cells_of(r, w);
     w->chunks = wider(w->chunks, c.chunks);
     w->items = wider(w->items, c.items);
 }
@@ -312,7 +315,7 @@ static void print_cells(const struct widths *w, const char *name, const char *no
 static void print_row(const struct widths *w, const struct dr_account_row *r, const char *name,
                       struct dr_str *out)
 {
-    const struct cells c = cells_of(r, w->is_undo);
+    const struct cells c = cells_of(r, w);
     print_cells(w, name, r->node, &c, r->error, out);
 }
 
@@ -333,8 +336,8 @@ void dr_account_print(const struct dr_account *a, const char *store_url, const c
     for (char *c = head.items; *c != '\0'; c++) {
         *c = (char)toupper((unsigned char)*c);
     }
-    struct widths w = {wider(0, heading), wider(0, "NODE"), wider(0, "CHUNKS"),
-                       wider(0, head.items), is_undo};
+    struct widths w = {wider(0, heading),    wider(0, "NODE"), wider(0, "CHUNKS"),
+                       wider(0, head.items), is_undo,          a->is_interrupted && !is_whole};
     bool has_nodes = is_whole;
     bool has_errors = is_whole;
     uint32_t left_out = 0;

@@ -53,6 +53,7 @@ struct dr_account {
     size_t row_room;
     struct dr_account_row *row;  /* by collection, then node */
     struct dr_account_row total; /* without names, last and error */
+    bool is_interrupted;         /* set by whoever prints it */
 };
 
 /* Reads all steps of the operation, a page at a time. Destroy with dr_account_destroy. */

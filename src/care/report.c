@@ -240,6 +240,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
     if (s.certificate != NULL) {
         (void)dr_certificate_print(q, op_id, true, out);
     } else if (s.account->row_count > 0 || s.account->total.steps > 0) {
+        s.account->is_interrupted = dr_show_is_interrupted(q, &s.op);
         dr_account_print(s.account, s.op.store_url, s.op.kind, rows_max, out);
     } else { /* commands and copies: nothing that is counted by collection */
         dr_str_addf(out, "what was done, step by step: drover steps %lld\n", (long long)op_id);

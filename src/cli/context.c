@@ -172,6 +172,15 @@ void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
                dr_queue_is_shared(c->queue) ? "state" : "data folder", verb, (long long)op_id);
 }
 
+bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer)
+{
+    struct dr_op op;
+    return c->queue != NULL &&
+           dr_queue_op(c->queue, dr_json_get_integer(answer, "operation"), &op, NULL) == DR_OK &&
+           dr_show_is_interrupted(c->queue, &op) &&
+           json_object_set_new(answer, "status", json_string(DR_SHOW_INTERRUPTED)) == 0;
+}
+
 struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)
 {
     struct dr_cli_reason shown = {0};

@@ -368,7 +368,8 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
              (!waits_in_pause || dr_queue_is_owned(c->queue, holder, sizeof holder)));
     close_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
-        return fail_unwatched(op_id, err);
+        const bool is_idle = !is_owned || dr_show_is_interrupted(c->queue, &w.op);
+        return is_idle ? fail_interrupted(c, op_id, err) : fail_unwatched(op_id, err);
     }
     return DR_OK;
 }
@@ -509,7 +510,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
         (void)fprintf(stderr,
                       "drover: work ended while operation %lld is %s; go on with: drover "
                       "%s %lld\n",
-                      (long long)op_id, dr_op_status_name(op.status),
+                      (long long)op_id, dr_show_status(c->queue, &op),
                       is_undo_asked ? "rollback" : "run", (long long)op_id);
     }
     if (op.status == DR_O_PAUSED && !dr_op_is_paused_by_person(&op) && c->is_quiet &&

@@ -140,6 +140,9 @@ enum dr_code dr_cli_archive_import(struct dr_cli *c, int *exit_out, struct dr_er
     if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(answer), err));
     } else {
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            (void)dr_cli_mark_interrupted(c, json_array_get(list, i));
+        }
         print_table(answer);
     }
     (void)fflush(stdout);

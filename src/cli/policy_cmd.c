@@ -206,13 +206,11 @@ static void add_remark(struct dr_str *lines, const char *label, const char *text
 /* A run's own status does not know that its operation was interrupted. */
 static void mark_interrupted(const struct dr_cli *c, json_t *row)
 {
-    struct dr_op op;
     json_t *last = json_object_get(row, "last_run");
     json_t *run = last != NULL ? last : row;
-    if (c->queue != NULL && json_is_null(json_object_get(run, "ended_at")) &&
-        dr_queue_op(c->queue, dr_json_get_integer(run, "operation"), &op, NULL) == DR_OK &&
-        dr_show_is_interrupted(c->queue, &op)) {
-        (void)json_object_set_new(run, "status", json_string(DR_SHOW_INTERRUPTED));
+    if (json_is_null(json_object_get(run, "ended_at")) && dr_cli_mark_interrupted(c, run) &&
+        dr_json_has_text(row, "state", "running")) {
+        (void)json_object_set_new(row, "state", json_string(DR_SHOW_INTERRUPTED));
     }
 }
 

@@ -137,6 +137,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     } else if (!dr_certificate_print(c->queue, op_id, false, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && has_op &&
                adds_to_ending(a, &op)) {
+        a->is_interrupted = !dr_op_status_is_resting(op.status); /* its run has ended */
         dr_account_print(a, op.store_url, op.kind, ROWS_SHOWN, &out);
     }
     DR_AUTO(json) json_t *summary = NULL;

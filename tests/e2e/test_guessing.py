@@ -341,9 +341,14 @@ def an_interrupted_operation_is_called_that(s):
     def check(status):
         same([s.json("status 1")[key] for key in ("status", "interrupted")], [status, True])
         same(s.json("health")["checks"]["queue"]["interrupted"], 1)
-        for command in "status", "status 1", "explain 1", "report 1", "archive list", "health":
+        for command in "status", "status 1", "explain 1", "report 1", "archive list", "health", "archive import -n":
             text = s.run(command).stdout
-            assert "interrupted" in text and not re.search("running|queued|leased|wish", text), text
+            assert "interrupted" in text and not re.search("running|queued|leased|wish|in_progress", text), text
+        assert "drover run 1" in s.run("restore 1 id=1 -y", code=REFUSED).stderr
+        watch = s.start("watch 1")
+        watch.stderr.readline()
+        watch.send_signal(signal.SIGINT)
+        assert "drover run 1" in watch.stderr.read()
     s.interrupt()
     check("running")
     s.run("tune 1 --rate 2")
@@ -353,6 +358,7 @@ def an_interrupted_operation_is_called_that(s):
     assert not s.json("status 1")["interrupted"]
     run.send_signal(signal.SIGINT)
     same(run.wait(PATIENCE_S), INTERRUPTED)
+    assert "in_progress" not in run.stderr.read()
     check("queued")
     s.run("tune 1 --rate 0")
     assert not s.json("run 1")["interrupted"]

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/address/address.h"
+#include "engine/operation/show.h"
 #include "engine/request/parse.h"
 #include "engine/undo/shard.h"
 
@@ -94,9 +95,14 @@ bool restore_reveals_rows(const struct dr_request *r)
            json_object_get(json_object_get(r->json, "options"), "rename_table") != NULL;
 }
 
-static enum dr_code check_source(const struct dr_op *op, struct dr_err *err)
+static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
     DR_TRY(restore_check_archive(op, err));
+    if (dr_show_is_interrupted(q, op)) {
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64 " is interrupted; finish it first: drover %s %" PRId64,
+                       op->id, op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", op->id);
+    }
     if (!dr_op_status_is_resting(op->status)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is %s; let it end, or pause or stop it first", op->id,
@@ -130,7 +136,7 @@ enum dr_code restore_locate(struct dr_request *r, const struct dr_context *conte
     }
     job->context = context;
     DR_TRY(dr_queue_op(context->queue, r->source_op, &source, err));
-    DR_TRY(check_source(&source, err));
+    DR_TRY(check_source(job->context->queue, &source, err));
     if (!job->has_url && job->into == NULL) {
         DR_TRY(follow_shard(r, &source, err));
     }
