@@ -216,8 +216,11 @@ static void print_head(struct dr_queue *q, const struct dr_op *op, struct dr_str
     dr_str_addf(out, "started:   %s\n", dr_show_when(op->started_at, when, sizeof when));
     dr_str_addf(out, "ended:     %s\n", dr_show_when(op->ended_at, when, sizeof when));
     dr_str_addf(out, "time:      %s\n", dr_report_hms(dr_show_took_ms(q, op), took, sizeof took));
-    dr_str_addf(out, "items:     %s %s%s\n", dr_human_count(op->items_done, count, sizeof count),
-                dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+    if (dr_show_has_count(op)) {
+        dr_str_addf(out, "items:     %s %s%s\n",
+                    dr_human_count(op->items_done, count, sizeof count),
+                    dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+    }
 }
 
 enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,

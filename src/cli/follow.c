@@ -434,7 +434,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         rest.items_undone = 0;
         dr_str_addf(&what, "%s put back%s, ", dr_show_items(op, op->items_undone, done),
                     dr_show_undo_counts(&rest, counts));
-    } else if (op->items_done > 0 || !op->is_atomic) {
+    } else if (op->items_done > 0 || (!op->is_atomic && dr_show_has_count(op))) {
         dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
                     dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
     }

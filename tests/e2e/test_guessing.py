@@ -408,6 +408,19 @@ def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
     same(s.run(PURGE, "id = 20", "-y", "--quiet").stderr, "")
 
 
+def a_held_table_has_no_count_and_can_come_back(s):
+    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --hold 7d --irreversible --allow-all -y")
+    until(lambda: s.sql("SELECT 1 FROM sqlite_master WHERE name = 'events_drover_hold'"))
+    until(lambda: s.json("status 1")["steps"]["waiting"])
+    drop.send_signal(signal.SIGINT)
+    same(drop.wait(PATIENCE_S), INTERRUPTED)
+    said = "".join(s.run(f"{command} 1").stdout for command in ("explain", "status", "report"))
+    assert "drover rollback 1" in said and "is irreversible" not in said, said
+    said += s.run("rollback 1 -y").stderr
+    assert not re.search(r"\b0 (rows|of|deleted)", said), said
+    same(s.rows(), 300)
+
+
 def a_rollback_is_timed_from_its_own_start(s):
     s.run(PURGE, "id <= 9", "-y")
     with contextlib.closing(sqlite3.connect(s.folder / "data/queue.db")) as queue, queue:

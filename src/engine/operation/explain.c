@@ -101,11 +101,14 @@ static void tell_state(struct telling *t)
     char done[TEXT_BYTES];
     char total[DR_SHOW_ITEMS_BYTES];
     char counts[DR_SHOW_COUNTS_BYTES];
-    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s: %s of about %s %s%s.\n",
-                (long long)op->id, op->kind, op->target, dr_show_status(t->q, op),
-                dr_human_count(op->items_done, done, sizeof done),
-                dr_show_items(op, op->items_estimated, total), dr_kinds_words(op->kind)->done,
-                dr_show_undo_counts(op, counts));
+    dr_str_addf(t->out, "Operation %lld (%s of %s) is %s", (long long)op->id, op->kind, op->target,
+                dr_show_status(t->q, op));
+    if (dr_show_has_count(op)) {
+        dr_str_addf(t->out, ": %s of about %s %s",
+                    dr_human_count(op->items_done, done, sizeof done),
+                    dr_show_items(op, op->items_estimated, total), dr_kinds_words(op->kind)->done);
+    }
+    dr_str_addf(t->out, "%s.\n", dr_show_undo_counts(op, counts));
     switch (op->wish) {
     case DR_WISH_HOLD:
         dr_str_addf(t->out, "It is only planned; approve it with: drover run %lld\n",
@@ -272,6 +275,9 @@ static void tell_undo(struct telling *t)
     }
     if (op->is_past_no_return) {
         dr_str_add(t->out, "It cannot be undone any more: it is past its point of no return.\n");
+    } else if (dr_show_is_undo_still_open(t->q, op)) {
+        dr_str_addf(t->out, "It can be undone until its last step begins: drover rollback %lld\n",
+                    (long long)op->id);
     } else if (op->is_irreversible) {
         dr_str_add(t->out, "It is irreversible: what is deleted is not archived.\n");
     } else if (op->is_archive_expired) {

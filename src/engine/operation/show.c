@@ -67,6 +67,18 @@ bool dr_show_is_undo_possible(const struct dr_op *op)
            op->status != DR_O_ROLLED_BACK && has_done;
 }
 
+bool dr_show_has_count(const struct dr_op *op)
+{
+    return op->items_estimated + op->items_done > 0 || !(op->is_atomic || op->is_irreversible);
+}
+
+bool dr_show_is_undo_still_open(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_err refusal = {0};
+    return op->is_irreversible && !dr_show_has_count(op) && op->count[DR_S_PROCESSED] > 0 &&
+           op->status != DR_O_DONE && dr_queue_check_rollback(q, op->id, &refusal) == DR_OK;
+}
+
 uint64_t dr_show_not_restored(const struct dr_op *op)
 {
     return op->items_conflict + op->items_misfit + op->items_damaged + op->items_left_out;
@@ -352,11 +364,13 @@ static void add_steps(const struct dr_op *op, struct dr_str *out)
     dr_str_add(out, strcmp(separator, ", ") == 0 ? ")\n" : "\n");
 }
 
-static void add_undo(const struct dr_op *op, struct dr_str *out)
+static void add_undo(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 {
     char when[WHEN_BYTES];
     dr_str_add(out, "undo:      ");
-    if (op->is_irreversible) {
+    if (dr_show_is_undo_still_open(q, op)) {
+        dr_str_add(out, "until its last step begins\n");
+    } else if (op->is_irreversible) {
         dr_str_add(out, "none, it is irreversible\n");
     } else if (op->is_archive_expired) {
         dr_str_add(out, "none: the archive has expired\n");
@@ -424,9 +438,14 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
                 op->wish == DR_WISH_HOLD ? "saved by:" : "asked by:", op->wish_by,
                 op->wish_reason[0] != '\0' ? ": " : "", op->wish_reason);
     show_percent(op, percent, sizeof percent);
-    dr_str_addf(
-        out, "items:     %s of about %s %s (%s)", dr_human_count(op->items_done, a, sizeof a),
-        dr_human_count(op->items_estimated, b, sizeof b), dr_kinds_words(op->kind)->done, percent);
+    if (dr_show_has_count(op)) {
+        dr_str_addf(out, "items:     %s of about %s %s (%s)",
+                    dr_human_count(op->items_done, a, sizeof a),
+                    dr_human_count(op->items_estimated, b, sizeof b),
+                    dr_kinds_words(op->kind)->done, percent);
+    } else {
+        dr_str_addf(out, "progress:  %s", percent);
+    }
     if (op->status == DR_O_RUNNING && op->waiting[0] == '\0' && op->scan_left_ms > 0 &&
         !dr_show_is_interrupted(q, op)) {
         dr_str_addf(out, ", ETA %s", dr_human_ms(op->scan_left_ms, a, sizeof a));
@@ -445,7 +464,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
         dr_str_add(out, "undo:      none: it is past the point of no return\n");
         return;
     }
-    add_undo(op, out);
+    add_undo(q, op, out);
 }
 
 void dr_show_op_head(dr_wall_ms now, struct dr_str *out)
@@ -460,7 +479,8 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
     char text[COUNT_BYTES];
     show_percent(op, percent, sizeof percent);
     dr_str_addf(out, "%5lld  %-16s %-17s %-24s %6s %15s", (long long)op->id, dr_show_status(q, op),
-                op->kind, op->target, percent, dr_human_count(op->items_done, text, sizeof text));
+                op->kind, op->target, percent,
+                dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
     if (now != 0) {
         dr_str_addf(out, "  %s",
                     dr_human_ms(now > op->created_at ? (uint64_t)(now - op->created_at) : 0, text,

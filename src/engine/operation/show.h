@@ -49,6 +49,10 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
 json_t *dr_show_text_json(const char *text);
 /* The archive is still there and an undo would be accepted at `now`. */
 bool dr_show_is_undo_possible(const struct dr_op *op);
+/* False for an operation made of commands, such as the drop of a table. */
+bool dr_show_has_count(const struct dr_op *op);
+/* It is irreversible, but has not come to its final step, so a rollback is still accepted. */
+bool dr_show_is_undo_still_open(struct dr_queue *q, const struct dr_op *op);
 /* Undo counts down what was done; everything else counts up. */
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out);
 
