@@ -66,6 +66,11 @@ static enum dr_code unknown_verb(const char *group, const char *verb, const char
     uint32_t count = 0;
     const struct dr_command *c = dr_command_table(&count);
     struct nearest near = {.score = UINT32_MAX};
+    for (struct guess g = {0}; next_guess(verb, &g);) {
+        if (strcmp(g.condition, group) == 0) {
+            return dr_fail(err, DR_USAGE, "unknown command \"%s %s\"; %s", group, verb, g.advice);
+        }
+    }
     for (uint32_t i = 0; i < count; i++) {
         const char *own = verb_in(&c[i], group);
         for (struct guess g = {0}; own != NULL && next_guess(verb, &g);) {
@@ -147,6 +152,31 @@ static const struct dr_option *find_shown(const struct dr_command *command,
     return o != NULL && strcmp(dr_option_shown(o), name) == 0 ? o : NULL;
 }
 
+static bool find_guess(const struct dr_command *command, const struct dr_option *global,
+                       const char *word, struct guess *g)
+{
+    while (next_guess(word, g)) {
+        if (dr_starts_with(g->condition, "--")
+                ? find_shown(command, global, g->condition + 2) != NULL
+                : dr_command_is(command, g->condition)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum dr_code dr_word_unexpected(const struct dr_command *command, const char *word,
+                                struct dr_err *err)
+{
+    struct guess g = {0};
+    if (!find_guess(command, dr_global_options(), strchr(word, '=') != NULL ? "WORD=" : "WORD",
+                    &g)) {
+        (void)snprintf(g.advice, sizeof g.advice, "see drover help %s", command->name);
+    }
+    return dr_fail(err, DR_USAGE, "%s: unexpected argument \"%.60s\"; %s", command->name, word,
+                   g.advice);
+}
+
 static bool is_known_elsewhere(const char *name)
 {
     uint32_t count = 0;
@@ -175,6 +205,9 @@ enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *
     const struct dr_command *command = dr_command_find(a->word, a->word_count, &used);
     const char *name = plain_word(a->unknown, typed) + (a->unknown[1] == '-' ? 2 : 1);
     struct nearest near = {.score = UINT32_MAX};
+    if (strcmp(name, "version") == 0 || strcmp(name, "V") == 0) {
+        return dr_fail(err, DR_USAGE, "%s stands alone; or use drover version", typed);
+    }
     if (command == NULL && a->word_count > 0) {
         return dr_command_unknown(a->word, a->word_count, err);
     }
@@ -188,13 +221,11 @@ enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *
         return dr_fail(err, DR_USAGE, "unknown option %s; write the command first, see drover help",
                        typed);
     }
-    for (struct guess g = {0}; next_guess(typed, &g);) {
-        if (dr_starts_with(g.condition, "--") ? find_shown(command, global, g.condition + 2) != NULL
-                                              : dr_command_is(command, g.condition)) {
-            return g.advice[0] == '.'
-                       ? dr_fail(err, DR_USAGE, "unknown option %s; use %s", typed, g.condition)
-                       : dr_fail(err, DR_USAGE, "unknown option %s; %s", typed, g.advice);
-        }
+    struct guess g = {0};
+    if (find_guess(command, global, typed, &g)) {
+        return g.advice[0] == '.'
+                   ? dr_fail(err, DR_USAGE, "unknown option %s; use %s", typed, g.condition)
+                   : dr_fail(err, DR_USAGE, "unknown option %s; %s", typed, g.advice);
     }
     if (!is_known_elsewhere(name)) {
         consider_options(name, command->options, &near);

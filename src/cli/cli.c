@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/discreet.h"
+#include "base/words.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
 #include "cli/reword.h"
@@ -74,7 +75,9 @@ static void print_error(const struct dr_cli *c, enum dr_code code, const char *m
         message = dr_cli_reword(c->command, message, text, sizeof text);
     }
     (void)fflush(stdout);
-    DR_AUTO(free) char *line = dr_asprintf("drover: %s\n", message);
+    DR_AUTO(free)
+    char *line = dr_asprintf(
+        "drover: %s\n", message + (dr_starts_with(message, "drover ") ? strlen("drover ") : 0));
     dr_cli_write(line, stderr);
     if (is_json) {
         print_error_json(code, message);

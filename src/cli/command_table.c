@@ -141,9 +141,7 @@ static enum dr_code choose_command(struct dr_cli *c, struct dr_args *a, struct d
                        c->command->args, c->command->name);
     }
     if (c->word_count > c->command->words_max) {
-        return dr_fail(err, DR_USAGE,
-                       "drover %s: unexpected argument \"%.60s\"; see drover help %s",
-                       c->command->name, c->word[c->command->words_max], c->command->name);
+        return dr_word_unexpected(c->command, c->word[c->command->words_max], err);
     }
     return DR_OK;
 }

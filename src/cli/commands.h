@@ -61,4 +61,6 @@ const struct dr_command *dr_command_find(const char *const *word, uint32_t word_
 /* advice.c: these say what the user may have meant. Always DR_USAGE. */
 enum dr_code dr_option_unknown(const struct dr_args *a, const struct dr_option *global,
                                struct dr_err *err);
+DR_MUST enum dr_code dr_word_unexpected(const struct dr_command *command, const char *word,
+                                        struct dr_err *err);
 enum dr_code dr_command_unknown(const char *const *word, uint32_t word_count, struct dr_err *err);

@@ -133,9 +133,9 @@ void dr_cli_put_text(struct dr_str *s)
 enum dr_code dr_cli_id(const struct dr_cli *c, uint32_t n, int64_t *out, struct dr_err *err)
 {
     if (n >= c->word_count || !dr_parse_i64(c->word[n], out) || *out <= 0) {
-        return dr_fail(err, DR_USAGE, "\"%.60s\" is not the number of %s; drover %s lists them",
+        return dr_fail(err, DR_USAGE, "\"%.60s\" is not the number of %s; drover %s lists them%s",
                        n < c->word_count ? c->word[n] : "", n == 0 ? "an operation" : "a step",
-                       n == 0 ? "status" : "steps OP");
+                       n == 0 ? "status" : "steps OP", n == 0 ? ", and last names the newest" : "");
     }
     return DR_OK;
 }

@@ -150,5 +150,7 @@ void dr_help_command(const struct dr_command *command, struct dr_str *out)
     add_filled(command->help, out);
     add_options(command->options, out);
     add_global_names(out);
-    add_filled(DR_HELP_SHORTCUTS, out);
+    dr_str_addf(out, "  -y is --yes.%s%s\n",
+                dr_option_find(command->options, "dry-run") != NULL ? " -n is --dry-run." : "",
+                strstr(command->args, "OP") != NULL ? " OP is an operation's number or last." : "");
 }

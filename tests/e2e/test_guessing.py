@@ -127,13 +127,19 @@ GUESSES = {
     "sql purge --cascade": "--with-children", "sql purge --column c": "--field", "sql purge -U app": "--url",
     "redis purge --pattern x": "--match", "s3 purge --pattern x": "--prefix", "mongodb purge --where x": "--filter",
     "archive find --where x": "COLUMN=VALUE", "status -o json": "--json", "submit j -n": "plan",
-    "redis purge --allow-all": "--all-keys", "sql purge -ny": "-n and -y"}
+    "redis purge --allow-all": "--all-keys", "sql purge -ny": "-n and -y", "redis purge --ttl 1d": "--no-ttl",
+    "sql purge --no-delete": "only copies", "sql purge --per c": "--newest-per", "sql purge --before 2020": "--where",
+    f"{PURGE} id=1 --keep 10": "--keep-newest", "policy run p -n": "policy plan", "rollback 1 id=4": "restore",
+    "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
+    "policy add": "policy suggest", "--version --data d": "drover version", "sql purge x": "help sql purge",
+    "rollback": "OP"}
 
 
 def a_wrong_guess_gets_advice_and_runs_nothing(s):
     for guess, advice in GUESSES.items():
         said = s.run(guess, "--yes", code=USAGE).stderr
-        assert advice in said and said.count("\n") == 1, (guess, said)
+        assert advice in said and said.count("\n") == 1 and "drover: drover" not in said, (guess, said)
+    same(["-n is" in s.run(f"help {command}").stdout for command in ("rollback", "policy run")], [True, False])
     assert "--url" not in s.run("frobnicate --url x", code=USAGE).stderr
     assert "--report" not in s.run("sql mask --remove", code=USAGE).stderr
     assert "hunter2" not in s.run("sql purge -phunter2", code=USAGE).stderr
@@ -219,6 +225,7 @@ def the_table_as_typed_confirms_and_a_few_rows_take_a_yes(s):
     s.answer("y", "rollback 2", code=REFUSED)
     same(s.rows(), 90)
     s.answer("y", "restore 1 id=7")
+    assert "drover rollback 1" in s.run("rollback last -y", code=REFUSED).stderr
     assert "Type events " in s.answer("events", "rollback 2")
     same(s.rows(), 101)
 
