@@ -411,7 +411,7 @@ static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
     dr_cli_say(c, "%s", dr_str_text(&advice));
 }
 
-static void say_undo(struct dr_cli *c, const struct dr_op *op)
+void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
 {
     if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
         dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
@@ -452,7 +452,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     }
     if (op->status == DR_O_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
         dr_cli_say(c, "its run time is over; the next run of the same command does the rest");
-        say_undo(c, op);
+        dr_cli_say_undo(c, op);
         return;
     }
     switch (op->status) {
@@ -470,7 +470,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         break;
     case DR_O_DONE:
         say_late(c, op);
-        say_undo(c, op);
+        dr_cli_say_undo(c, op);
         break;
     case DR_O_PLANNED:
     case DR_O_QUEUED:

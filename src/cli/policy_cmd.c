@@ -422,6 +422,20 @@ static enum dr_code list_policies(struct dr_cli *c, const struct dr_cli_look *lo
     return DR_OK;
 }
 
+/* No daemon is running, and no policy's last run was started by its schedule. */
+static bool is_unattended(const struct dr_cli *c, const json_t *list)
+{
+    char holder[DR_NAME_BYTES];
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (dr_json_has_text(json_object_get(json_array_get(list, i), "last_run"), "trigger",
+                             "schedule")) {
+            return false;
+        }
+    }
+    return json_array_size(list) > 0 &&
+           (c->queue == NULL || !dr_queue_is_owned(c->queue, holder, sizeof holder));
+}
+
 enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     static const struct dr_column columns[] = {{"POLICY", false, NAME_WIDTH_MAX},
@@ -441,6 +455,10 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
     DR_TRY(rc);
     if (dr_args_has(c->args, "measure")) {
         DR_TRY(measure(c, json_object_get(answer, "policies"), exit_out, err));
+    }
+    if (!c->is_json && is_unattended(c, json_object_get(answer, "policies"))) {
+        dr_cli_say(
+            c, "note: policies run only under drover serve, or drover policy run --due from cron");
     }
     const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {

@@ -69,17 +69,23 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     const char *name = dr_json_get_string(run, "policy");
     const char *reason = dr_json_get_string(run, "reason");
     const long long op_id = dr_json_get_integer(run, "operation");
+    struct dr_op op;
+    if (dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK) {
+        op = (struct dr_op){0};
+    }
     if (dr_json_get_count(run, "held") > 0) {
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
-                    dr_show_items(&(struct dr_op){0}, dr_json_get_count(run, "held"), items));
+                    dr_show_items(&op, dr_json_get_count(run, "held"), items));
     }
-    (void)dr_show_items(&(struct dr_op){0}, dr_json_get_count(run, "items"), items);
+    (void)dr_show_items(&op, dr_json_get_count(run, "items"), items);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
         dr_cli_say(c, "policy %s: nothing is due%s%s", name, reason[0] != '\0' ? "; " : "", reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
-        dr_cli_say(c, "policy %s: %s in operation %lld%s", name, items, op_id,
+        dr_cli_say(c, "policy %s: %s %s in operation %lld%s", name, items,
+                   dr_kinds_words(op.kind)->done, op_id,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
                                               : "");
+        dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
         (void)fprintf(stderr,
                       "drover: policy %s is waiting: %s; to go on: drover policy approve %s\n",

@@ -428,6 +428,20 @@ def a_held_table_has_no_count_and_can_come_back(s):
     same(s.rows(), 300)
 
 
+def a_policy_says_what_it_did_and_what_it_needs(s):
+    s.write_policy()
+    assert "policies.yaml" in s.run("policy suggest --url sqlite:app.db").stdout
+    assert "drover serve" in s.run("policy list").stderr
+    s.run("legal-hold add h --url sqlite:app.db --table events --where 'id = 3' --note case")
+    s.run("policy run old", code=KILLED, DROVER_FAULT="erase.after@1=kill")
+    same(s.run("policy list").stdout.splitlines()[1].count("interrupted"), 2)
+    said = s.run("policy run old").stderr
+    assert "19 rows deleted" in said and "drover rollback 1" in said, said
+    assert "legal-hold list" in s.run("policy run old --quiet").stderr
+    s.serve()
+    assert "drover serve" not in s.run("policy list").stderr
+
+
 def a_rollback_is_timed_from_its_own_start(s):
     s.run(PURGE, "id <= 9", "-y")
     with contextlib.closing(sqlite3.connect(s.folder / "data/queue.db")) as queue, queue:

@@ -15,6 +15,7 @@ static const char heading[] =
     "# Choose the ages and remove \"enabled: false\". Then look at what would be deleted:\n"
     "#   drover policy check FILE\n"
     "#   drover --policies FILE policy plan\n"
+    "# Save it as policies.yaml in the data folder, or name it in $DROVER_POLICIES.\n"
     "policies:\n";
 
 static int compare_sizes(const void *a, const void *b)
