@@ -77,7 +77,8 @@ static void print_error(const struct dr_cli *c, enum dr_code code, const char *m
     (void)fflush(stdout);
     DR_AUTO(free)
     char *line = dr_asprintf(
-        "drover: %s\n", message + (dr_starts_with(message, "drover ") ? strlen("drover ") : 0));
+        "drover: %s\n",
+        message + (code == DR_USAGE && dr_starts_with(message, "drover ") ? strlen("drover ") : 0));
     dr_cli_write(line, stderr);
     if (is_json) {
         print_error_json(code, message);

@@ -175,7 +175,7 @@ void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
 bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer)
 {
     struct dr_op op;
-    return c->queue != NULL &&
+    return !c->is_json && c->queue != NULL &&
            dr_queue_op(c->queue, dr_json_get_integer(answer, "operation"), &op, NULL) == DR_OK &&
            dr_show_is_interrupted(c->queue, &op) &&
            json_object_set_new(answer, "status", json_string(DR_SHOW_INTERRUPTED)) == 0;

@@ -82,6 +82,9 @@ static enum dr_code open_operation(struct dr_cli *c, struct dr_cli_rows *r, stru
     const enum dr_code rc = dr_cli_op(c, &op, err);
     if (rc == DR_OK) {
         r->about = dr_look_about(c->queue, &op);
+        if (dr_command_is(c->command, "archive show")) { /* an export keeps the stored status */
+            (void)dr_cli_mark_interrupted(c, r->about);
+        }
         c->place = DR_AT_NOTHING;
         DR_TRY(dr_look_open(c->queue, &op, &r->rows, err));
         return dr_cli_audit_rows(c, op.id, err);
@@ -355,7 +358,11 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
         DR_TRY(rc);
         c->place = DR_AT_NOTHING;
         DR_TRY(dr_look_find(c->queue, &r->look, out, err));
-        return dr_cli_audit_search(c, json_object_get(*out, "found"), err);
+        const json_t *found = json_object_get(*out, "found");
+        for (size_t i = 0; i < json_array_size(found); i++) {
+            (void)dr_cli_mark_interrupted(c, json_array_get(found, i));
+        }
+        return dr_cli_audit_search(c, found, err);
     }
     c->place = DR_AT_NOTHING;
     dr_err_clear(err);

@@ -81,11 +81,14 @@ class Site:
         self.env |= {"DROVER_SERVER": f"http://{address}", "DROVER_DATA": f"{self.folder}/client"}
         self.run("status --server-wait 2m")
 
+    def hold(self, where):
+        self.run(f"legal-hold add h --url sqlite:{self.folder}/app.db --table events --note case --where", where)
+
     def write_policy(self):
         self.sql("ALTER TABLE events ADD at TIMESTAMP DEFAULT '2001-01-01 00:00:00'")
         (self.folder / "policies.yaml").write_text(json.dumps({"policies": {"old": {
-            "store": f"sqlite:{self.folder}/app.db", "table": "events", "field": "at", "older_than": "1d",
-            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "03:00"}}}))
+            "store": f"sqlite:{self.folder}/app.db", "table": "events", "older_than": {"column": "at", "age": "1d"},
+            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "@yearly"}}}))
         self.env["DROVER_POLICIES"] = f"{self.folder}/policies.yaml"
 
     def interrupt(self):
@@ -348,7 +351,8 @@ def an_interrupted_operation_is_called_that(s):
     def check(status):
         same([s.json("status 1")[key] for key in ("status", "interrupted")], [status, True])
         same(s.json("health")["checks"]["queue"]["interrupted"], 1)
-        for command in "status", "status 1", "explain 1", "report 1", "archive list", "health", "archive import -n":
+        for command in ("status", "status 1", "explain 1", "report 1", "archive list", "health", "archive import -n",
+                        "archive show 1", "archive find id=1"):
             text = s.run(command).stdout
             assert "interrupted" in text and not re.search("running|queued|leased|wish|in_progress", text), text
         assert "drover run 1" in s.run("restore 1 id=1 -y", code=REFUSED).stderr
@@ -409,7 +413,7 @@ def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
     s.sql("INSERT INTO events VALUES (7, 'new', NULL)")
     assert "drover report 2" in warns("restore 1 id=7")
     assert "drover report 1" in warns("rollback 1")
-    s.run("legal-hold add h --url sqlite:app.db --table events --where 'id = 3' --note case")
+    s.hold("id = 3")
     for _ in "some are due", "nothing is due":
         assert re.search(r"1 (selected )?row stays", warns(PURGE, "id <= 10"))
     same(s.run(PURGE, "id = 20", "-y", "--quiet").stderr, "")
@@ -432,7 +436,7 @@ def a_policy_says_what_it_did_and_what_it_needs(s):
     s.write_policy()
     assert "policies.yaml" in s.run("policy suggest --url sqlite:app.db").stdout
     assert "drover serve" in s.run("policy list").stderr
-    s.run("legal-hold add h --url sqlite:app.db --table events --where 'id = 3' --note case")
+    s.hold("id = 3")
     s.run("policy run old", code=KILLED, DROVER_FAULT="erase.after@1=kill")
     same(s.run("policy list").stdout.splitlines()[1].count("interrupted"), 2)
     said = s.run("policy run old").stderr
@@ -451,12 +455,14 @@ def a_rollback_is_timed_from_its_own_start(s):
 
 
 CASES = {function.__name__: function for function in (
+    a_held_table_has_no_count_and_can_come_back, a_policy_says_what_it_did_and_what_it_needs,
     a_wrong_guess_gets_advice_and_runs_nothing, all_advice_names_what_exists, one_name_is_shown_and_the_old_one_works,
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     a_held_drop_is_not_called_permanent, an_erasure_takes_a_yes_and_no_advice_for_purges)}
-for both in (last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
+for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
+             last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
              a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart):
     CASES |= here_and_at_a_daemon(both)
