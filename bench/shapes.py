@@ -87,7 +87,7 @@ class Job:
         return str(self.db.sql("SELECT count(*), count(body), sum(account), sum(length(who)), min(at) FROM t;"))
 
     def run_script(self, is_checked: bool = False) -> None:
-        """`is_checked` adds the least that a plan and a verification must ask."""
+        """`is_checked` adds the least that drover's promises must ask: the plan, the checks and the verification."""
         with open(os.path.join(self.folder, "rows.tsv"), "wb") as out, contextlib.closing(connect(self.db)) as link:
             script = (PostgresScript if self.db.dialect == "postgres" else InnoDbScript)(self, link, out, is_checked)
             work: Callable[[], None] = getattr(script, self.shape.job)
@@ -128,6 +128,10 @@ class Script:
         batches = [keys[at:at + BATCH] for at in range(0, len(keys), BATCH)]
         self.count(map(self.listed, batches if self.job.shape.job == "keys" else []))
         for batch in batches:
+            if self.is_checked and self.job.shape.job == "newest":  # the application may have deleted newer rows
+                self.cursor.execute(f"SELECT (SELECT at FROM t WHERE account = p.account ORDER BY at DESC LIMIT 1"
+                                    f" OFFSET {KEPT - 1}) FROM (SELECT DISTINCT account FROM t"
+                                    f" WHERE {self.listed(batch)}) p")
             self.delete_keys(batch)
             self.commit()
         self.count(map(self.listed, batches))
@@ -137,8 +141,9 @@ class Script:
             self.delete_listed(f.read().split())
 
     def newest(self) -> None:
-        self.cursor.execute("SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY account ORDER BY at DESC, id"
-                            f" DESC) AS place FROM t) ranked WHERE place > {KEPT} ORDER BY id")
+        self.cursor.execute("SELECT id FROM (SELECT id, account, row_number() OVER (PARTITION BY account ORDER BY at"
+                            f" DESC, id DESC) AS place FROM t) ranked WHERE place > {KEPT}"
+                            f" ORDER BY {'account, ' * self.is_checked}id")
         self.delete_listed([key.decode() if isinstance(key, bytes) else str(key) for key, in self.cursor.fetchall()])
 
     def spans(self) -> Iterator[str]:
