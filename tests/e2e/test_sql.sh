@@ -116,7 +116,7 @@ refusals() {
     expect_error 4 "$kind: injection by a closing parenthesis" INPUT 'where' -- purge --table t --where 'e < 40) OR (1=1' --yes
     expect_error 4 "$kind: injection by a semicolon" INPUT 'where' -- purge --table t --where '1=0; DROP TABLE neighbour' --yes
     expect_error 4 "$kind: injection by a comment" INPUT 'where' -- purge --table t --where 'e < 40 /* x */) OR (1=1 -- x' --yes
-    expect_error 3 "$kind: all rows without consent" REFUSED 'whole-table' -- purge --table t --where 'id > 0' --yes
+    expect_error 3 "$kind: all rows without consent" REFUSED 'allow-all' -- purge --table t --where 'id > 0' --yes
     expect_error 3 "$kind: few rows without an index" REFUSED 'allow-scan' -- purge --table t --where "name LIKE '% 1234'" --yes
     expect_error 3 "$kind: a drop without consent" REFUSED 'irreversible' -- purge --table t --mode drop --yes
     expect_error 11 "$kind: a table that is not there" NOT_FOUND nowhere -- purge --table nowhere --where 'e < 40' --yes

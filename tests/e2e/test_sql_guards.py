@@ -324,7 +324,7 @@ def without_a_count_one_row_that_stays_is_enough(db):
     db.fill("big", "id int PRIMARY KEY, v int, at timestamp NULL", "n, NULLIF(n, 450), '2001-01-01'", 900)
     with db.losing(UNBOUNDED_COUNT) as url:
         for command in SELECTIVE:
-            assert "--whole-" in db.ask(command, "big", url=url, last=900, code=REFUSED)
+            assert "--allow-all" in db.ask(command, "big", url=url, last=900, code=REFUSED)
             db.ask(command, "big", "--dry-run", url=url, last=899)
         for where in "id > 1", "id <> 450", "v > 0":
             said = db.purge("big", where, "--dry-run", "--json", url=url)

@@ -126,13 +126,13 @@ static bool describe_step(struct custody_past *p, json_t *context, struct dr_pla
         s->rollback_query = json_object_set_new(context, "family", json_string("restore")) == 0
                                 ? keep_json(p, json_incref(context))
                                 : NULL;
-        s->title = "erase, children before parents";
+        s->title = "delete, children before parents";
     } else if (collection[0] != '\0' && dr_json_get_string(context, "node")[0] != '\0') {
         s->node = dr_arena_strdup(p->arena, dr_json_get_string(context, "node"));
         s->query = command[0] != '\0' ? dr_arena_strdup(p->arena, command)
                                       : keep_json(p, guess_command(p, context));
         s->rollback_query = undo_restore;
-        s->title = dr_arena_printf(p->arena, "erase %s on %s", collection,
+        s->title = dr_arena_printf(p->arena, "delete %s on %s", collection,
                                    dr_json_get_string(context, "node"));
     }
     return s->node != NULL && s->query != NULL && s->rollback_query != NULL && s->title != NULL;
@@ -259,7 +259,7 @@ static enum dr_code take_segment(struct survey *v, const struct dr_archive_objec
                                           .node = "main",
                                           .query = "{}",
                                           .rollback_query = undo_lost,
-                                          .title = "erase; the segment's header is lost"}};
+                                          .title = "delete; the segment's header is lost"}};
     struct dr_past_step *listed = find_step(p, v->listed_count, known->id);
     struct dr_past_step *s = listed != NULL ? listed : &other;
     const enum dr_code checked = dr_inventory_check(&v->inventory, known, &all, &found, &why);

@@ -13,6 +13,11 @@ static const char *const step_kinds[DR_STEP_KIND_COUNT] = {[DR_STEP_ERASE] = "er
                                                            [DR_STEP_COMMAND] = "command",
                                                            [DR_STEP_COPY] = "copy"};
 
+const char *dr_step_kind_word(enum dr_step_kind kind)
+{
+    return kind == DR_STEP_ERASE ? "delete" : dr_step_kind_name(kind);
+}
+
 const char *dr_step_kind_name(enum dr_step_kind kind)
 {
     assert((unsigned)kind < DR_STEP_KIND_COUNT);

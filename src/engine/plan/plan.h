@@ -22,6 +22,7 @@ enum dr_step_kind {
     DR_STEP_KIND_COUNT
 };
 const char *dr_step_kind_name(enum dr_step_kind kind); /* "erase" */
+const char *dr_step_kind_word(enum dr_step_kind kind); /* for people: "delete" */
 bool dr_step_kind_parse(const char *name, enum dr_step_kind *out);
 
 enum dr_strategy {

@@ -66,9 +66,8 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
     }
     dr_walk_print_query(step, &range, texts);
     dr_str_addf(&texts->title, "%s %s",
-                step->kind != DR_STEP_ERASE ? dr_step_kind_name(step->kind)
-                : range.mask != NULL        ? "mask"
-                                            : "delete",
+                step->kind == DR_STEP_ERASE && range.mask != NULL ? "mask"
+                                                                  : dr_step_kind_word(step->kind),
                 range.collection);
     print_range(&range, &texts->title);
     dr_str_addf(&texts->title, " on %s", range.node);

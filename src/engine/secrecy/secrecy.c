@@ -41,7 +41,7 @@ static enum dr_code seal_step(const struct dr_cipher_key *key, bool is_private,
     const bool has_bounds = collection != NULL && (json_object_get(range, "from") != NULL ||
                                                    json_object_get(range, "upto") != NULL);
     if (has_bounds) {
-        step->title = dr_arena_printf(arena, "%s %s chunk on %s", dr_step_kind_name(step->kind),
+        step->title = dr_arena_printf(arena, "%s %s chunk on %s", dr_step_kind_word(step->kind),
                                       collection, step->node);
     }
     DR_AUTO(free) char *sealed = dr_cipher_seal_text(key, "command", step->query);
@@ -78,7 +78,7 @@ static enum dr_code next_sealed(void *arg, struct dr_plan_step *step, bool *has_
     }
     if (f->is_private && f->is_child) { /* its kind does not know that it is private */
         step->title =
-            dr_arena_printf(f->arena, "%s on %s", dr_step_kind_name(step->kind), step->node);
+            dr_arena_printf(f->arena, "%s on %s", dr_step_kind_word(step->kind), step->node);
     }
     return seal_step(&f->key, f->is_private, f->arena, step, err);
 }

@@ -26,8 +26,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
                                    .length = left < DR_OBJECTS_SLICE ? left : DR_OBJECTS_SLICE,
                                    .is_spec_of_request = true,
                                    .is_live = true};
-    dr_str_addf(&texts->title, "%s objects of %s", step->kind == DR_STEP_ERASE ? "erase" : "verify",
-                range.node);
+    dr_str_addf(&texts->title, "%s objects of %s", dr_step_kind_word(step->kind), range.node);
     step->node = range.node;
     if (step->kind == DR_STEP_ERASE) {
         step->is_estimate_known = true;

@@ -26,8 +26,7 @@ static void make_step(const void *arg, uint64_t k, struct dr_plan_step *step,
 {
     const struct dr_collection *c = arg;
     const struct dr_range range = range_of(c, k);
-    dr_str_addf(&texts->title, "%s points of %s", step->kind == DR_STEP_ERASE ? "erase" : "verify",
-                range.node);
+    dr_str_addf(&texts->title, "%s points of %s", dr_step_kind_word(step->kind), range.node);
     if (range.key_count > 0) {
         dr_str_add(&texts->title, " under the shard key ");
         dr_str_addn(&texts->title, range.from.part[0].data, range.from.part[0].len);

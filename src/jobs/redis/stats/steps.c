@@ -84,7 +84,7 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
 {
     const struct dr_stats *s = arg;
     const struct dr_chunk *server = server_of(s, k);
-    const char *verb = dr_step_kind_name(step->kind);
+    const char *verb = dr_step_kind_word(step->kind);
     struct dr_range range = {.node = server->node,
                              .collection = s->part.collection,
                              .access = s->is_by_keys ? DR_BY_KEYS : DR_BY_SCAN,
