@@ -356,6 +356,7 @@ def an_interrupted_operation_is_called_that(s):
             text = s.run(command).stdout
             assert "interrupted" in text and not re.search("running|queued|leased|wish|in_progress", text), text
         assert "drover run 1" in s.run("restore 1 id=1 -y", code=REFUSED).stderr
+        assert "interrupted" in s.run("archive expire 1 -y", code=REFUSED).stderr
         watch = s.start("watch 1")
         watch.stderr.readline()
         watch.send_signal(signal.SIGINT)

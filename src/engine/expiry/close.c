@@ -13,6 +13,7 @@
 #include "engine/custody/mark.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/show.h"
 #include "engine/queue/passwords.h"
 
 enum { WHEN_BYTES = 32 };
@@ -54,7 +55,7 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
     return dr_fail(err, DR_REFUSED,
                    "erasure %" PRId64 " is %s, and cannot become final before it is "
                    "done; drover status %" PRId64 " says what it needs",
-                   op.id, dr_op_status_name(op.status), op.id);
+                   op.id, dr_show_status(q, &op), op.id);
 }
 
 struct removal {

@@ -225,9 +225,10 @@ static void tell_references(struct dr_plan *p, const struct dr_sql_survey *f,
         dr_plan_warn(
             p, part,
             dr_plan_text(p,
-                         "%s of the selected rows will stay, because rows of %s refer to "
+                         "%s of the selected rows will stay, because rows of %s%s refer to "
                          "them; --with-children deletes those too",
                          dr_plan_count_text(p, f->references.rows),
+                         strchr(f->references.tables, ',') != NULL ? "one or more of " : "",
                          f->references.tables[0] != '\0' ? f->references.tables : "other tables"));
     }
     if (f->references.is_tree) {
