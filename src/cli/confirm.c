@@ -90,7 +90,7 @@ enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char
     if (dot != NULL && dot[1] != '\0' && dr_is_listed(dr_show_noun(op), "rows documents")) {
         dr_json_put(&question, "table", dr_show_text_json(dot + 1));
     }
-    if (strcmp(op->kind, "subject.erase") == 0) { /* its target is a count, not a name */
+    if (strcmp(dr_kinds_words(op->kind)->verb, "erase") == 0) { /* its target is "1 person" */
         dr_json_put(&question, "table", json_string("yes"));
     }
     /* A restore overwrites nothing. */
