@@ -19,7 +19,7 @@ expect 0 "README's first use" -- sh -ec "$(block sh README.md)"
 same "rows after the purge, the restore and the rollback" "$(grep -xE '[0-9]+' "$out" | xargs)" "19000 19001 20000"
 truth "the state folder is used" test -f home/.local/state/drover/queue.db
 block json docs/reference/jobs.md >job.json
-expect 0 "the sample job and configuration" "100/100" -- drover run job.json --yes --config etc/drover/drover.json
+expect 0 "the sample job and configuration" "100 rows" -- drover run job.json --yes --config etc/drover/drover.json
 
 mkdir drover-data
 expect 11 "a folder in the working directory comes first" ' \./drover-data' -- drover status 1
