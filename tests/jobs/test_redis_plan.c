@@ -155,22 +155,22 @@ static void slices_do_not_cross_services(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 -10 w0 40? erase*s1*[0, 40)*h1:1\n"
+        "1 1 -10 w0 40? delete*s1*[0, 40)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":0,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 1 -10 w0 18? erase*s1*[40, 58)*h1:1\n"
+        "2 1 -10 w0 18? delete*s1*[40, 58)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":40,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "3 1 -10 w0 40? erase*s2*[0, 40)*h1:1\n"
+        "3 1 -10 w0 40? delete*s2*[0, 40)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":40,\"live\":true,\"node\":\"h1:1\",\"offset\":58,\"spec\":"
         "\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "4 1 -10 w0 18? erase*s2*[40, 58)*h1:1\n"
+        "4 1 -10 w0 18? delete*s2*[40, 58)*h1:1\n"
         "  + {\"archive\":true,\"range\":{\"access\":\"keys\",\"collection\":\"db0.stats\","
         "\"epoch\":1,\"length\":18,\"live\":true,\"node\":\"h1:1\",\"offset\":98,\"spec\":"
         "\"request\"}}\n"
@@ -213,9 +213,9 @@ static void every_stand_alone_server_is_asked(void **state)
     w->chunk[1].rows = 0;
     plan_ok(w);
     expect_steps(w, false,
-                 "1 1 -10 w0 58? erase*s1*[0, 58)*h1:1\n"
-                 "2 1 -10 w0 0 erase*s1*[0, 58)*h2:2\n"
-                 "3 1 -10 w0 58? erase*s1*[0, 58)*h3:3\n"
+                 "1 1 -10 w0 58? delete*s1*[0, 58)*h1:1\n"
+                 "2 1 -10 w0 0 delete*s1*[0, 58)*h2:2\n"
+                 "3 1 -10 w0 58? delete*s1*[0, 58)*h3:3\n"
                  "4 3 -10 w1 0 verify*s1*[0, 58)*h1:1\n"
                  "5 3 -10 w2 0 verify*s1*[0, 58)*h2:2\n"
                  "6 3 -10 w3 0 verify*s1*[0, 58)*h3:3\n");
@@ -249,7 +249,7 @@ static void in_a_cluster_only_the_owner_is_asked(void **state)
         uint32_t slot = dr_redis_slot(tag, strlen(tag));
         int node = slot < 100 ? 1 : slot < 200 ? 2 : slot <= 5460 ? 1 : slot <= 10922 ? 2 : 3;
         seen |= 1U << node;
-        (void)snprintf(line, sizeof line, "w0 58? erase*s%d*[0, 58)*h%d:%d\n", i, node, node);
+        (void)snprintf(line, sizeof line, "w0 58? delete*s%d*[0, 58)*h%d:%d\n", i, node, node);
         assert_names(dr_str_text(&text), line);
     }
     assert_int_equal(seen, 14); /* the names chosen here reach all three */
@@ -290,12 +290,12 @@ static void a_scan_reads_each_node_and_then_unmarks(void **state)
     plan_ok(w);
     expect_steps(
         w, true,
-        "1 1 -10 w0 1000000? erase*marked*scan*h1:1\n"
+        "1 1 -10 w0 1000000? delete*marked*scan*h1:1\n"
         "  + "
         "{\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":"
         "1,\"node\":\"h1:1\",\"spec\":\"request\"}}\n"
         "  - {\"do\":\"restore\"}\n"
-        "2 1 -10 w0 1000000? erase*marked*scan*h2:2\n"
+        "2 1 -10 w0 1000000? delete*marked*scan*h2:2\n"
         "  + "
         "{\"archive\":true,\"range\":{\"access\":\"scan\",\"collection\":\"db0.stats\",\"epoch\":"
         "1,\"node\":\"h2:2\",\"spec\":\"request\"}}\n"
@@ -334,8 +334,8 @@ static void a_scan_reads_each_node_and_then_unmarks(void **state)
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 5);
     expect_steps(w, false,
-                 "1 1 -10 w0 1000? erase*marked*scan*h1:1\n"
-                 "2 1 -10 w0 1000? erase*marked*scan*h2:2\n"
+                 "1 1 -10 w0 1000? delete*marked*scan*h1:1\n"
+                 "2 1 -10 w0 1000? delete*marked*scan*h2:2\n"
                  "3 3 -10 w1 0 verify*marked*scan*h1:1\n"
                  "4 3 -10 w2 0 verify*marked*scan*h2:2\n"
                  "5 6 0 w0 0 *a*marked*h2:2\n");
