@@ -192,12 +192,13 @@ static json_t *checks_json(const struct dr_health_report *r)
     (void)json_object_set_new(
         checks, "queue",
         json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "depth", (json_int_t)n->depth,
-                  "interrupted", (json_int_t)(r->interrupted_runs + r->interrupted_rollbacks),
-                  "running", (json_int_t)n->ops_running, "paused", (json_int_t)n->ops_paused,
-                  "blocked", (json_int_t)n->ops_blocked, "rolling_back",
-                  (json_int_t)n->ops_rolling_back, "failed_last_hour",
-                  (json_int_t)n->failed_last_hour, "rollbacks_last_day", (json_int_t)n->rollbacks,
-                  "rollbacks_failed_last_day", (json_int_t)n->rollbacks_failed));
+                  "interrupted",
+                  (json_int_t)r->interrupted_runs + (json_int_t)r->interrupted_rollbacks, "running",
+                  (json_int_t)n->ops_running, "paused", (json_int_t)n->ops_paused, "blocked",
+                  (json_int_t)n->ops_blocked, "rolling_back", (json_int_t)n->ops_rolling_back,
+                  "failed_last_hour", (json_int_t)n->failed_last_hour, "rollbacks_last_day",
+                  (json_int_t)n->rollbacks, "rollbacks_failed_last_day",
+                  (json_int_t)n->rollbacks_failed));
     return checks;
 }
 

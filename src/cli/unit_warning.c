@@ -21,8 +21,8 @@ bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_byt
     const char *plural = n == 1 ? "" : "s";
     if (strcmp(o->name, "hold") != 0) {
         (void)snprintf(buf, buf_bytes,
-                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)", dr_option_shown(o),
-                       n, n, plural, n);
+                       "--%s %u means %u second%s; write %us, or another unit (m, h, d)",
+                       dr_option_shown(o), n, n, plural, n);
         return true;
     }
     struct dr_zone zone;

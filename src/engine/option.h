@@ -66,9 +66,8 @@ struct dr_option {
     const char *value; /* placeholder in the help; NULL for a flag */
     const char *help;
     enum dr_option_type type;
-    const char *shown_as; /* the name for people, if that is another; both are accepted */
-    bool is_hidden;       /* another option of the command does the same */
-    bool is_many;         /* may be repeated; its values become a list */
+    bool is_hidden; /* another option of the command does the same */
+    bool is_many;   /* may be repeated; its values become a list */
     bool is_required;
     bool is_url; /* hidden from the process list when it holds a password */
     /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
@@ -86,6 +85,8 @@ struct dr_option {
     const char *key;   /* in the job: "where", or "tuning.rate"; NULL: the option sets no key */
     size_t at;         /* with DR_KEY_READ: the offset of its field in r->details */
     uint64_t min, max; /* with DR_KEY_READ: the bounds of a number */
+
+    const char *shown_as; /* the name for people, if that is another; both are accepted */
 };
 
 /* The name in help, completion and messages. */

@@ -134,7 +134,8 @@ GUESSES = {
     "sql purge --no-delete": "only copies", "sql purge --per c": "--newest-per", "sql purge --before 2020": "--where",
     f"{PURGE} id=1 --keep 10": "--keep-newest", "policy run p -n": "policy plan", "rollback 1 id=4": "restore",
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
-    "policy add": "policy suggest", "--version --data d": "drover version", "sql purge x": "help sql purge",
+    "policy add": "policy suggest", "--version --data d": "drover version",
+    "sql purge x": "help sql purge",  # wording: a command
     "rollback": "OP"}
 
 
@@ -178,7 +179,7 @@ RENAMED = [
 def one_name_is_shown_and_the_old_one_works(s):
     completion = s.run("completion bash").stdout
     for command, old, shown in RENAMED:
-        text = s.run(f"help {command}").stdout.partition("options of all commands")[0]
+        text = s.run(f"help {command}").stdout.partition("options of all commands")[0]  # wording: a heading
         offered = re.search(f"' {command} -'\\) REPLY='(.*)'", completion)[1].split()
         for names in re.findall(r"--[a-z-]+", text), offered:
             assert shown in names and old not in names, (command, old)
@@ -415,7 +416,7 @@ def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
     assert "drover report 2" in warns("restore 1 id=7")
     assert "drover report 1" in warns("rollback 1")
     s.hold("id = 3")
-    for _ in "some are due", "nothing is due":
+    for _ in range(2):  # the second run finds no other row
         assert re.search(r"1 (selected )?row stays", warns(PURGE, "id <= 10"))
     same(s.run(PURGE, "id = 20", "-y", "--quiet").stderr, "")
 
