@@ -256,6 +256,18 @@ def play_trials(db, count):
 
 
 @case("postgres", "mariadb")
+def a_batch_that_is_killed_before_and_then_after_its_commit_counts_once(db):
+    db.sql(f"CREATE TABLE twice (id int PRIMARY KEY); INSERT INTO twice SELECT seq FROM {db.series(400)};")
+    db.drover("sql", "purge", "--url", db.url, "--table", "twice", "--where", "id <= 300", "--batch-max", "50", "--yes",
+              fault="erase.before@2=kill", code=KILLED)
+    db.drover("run", "1", fault="erase.after=kill", code=KILLED)
+    db.drover("run", "1")
+    same((db.items()["done"], db.number("SELECT count(*) FROM twice")), (300, 100))
+    db.drover("rollback", "1", "--yes")
+    same(db.number("SELECT count(*) FROM twice"), 400)
+
+
+@case("postgres", "mariadb")
 def random_jobs_do_what_one_statement_does(db):
     play_trials(db, 300 if IS_LONG else 12)
 

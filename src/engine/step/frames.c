@@ -228,6 +228,9 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
     }
     /* Even a first holder may find frames, if the queue has come back from a backup. */
     enum dr_code rc = dr_step_resolve_open_frames(run, err);
+    if (run->lease->mark.archive_frames > known.frames) { /* the worker saves that mark next */
+        dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
+    }
     if (run->lease->token > 1) {
         dr_fault_mark("worker.probed");
     }

@@ -382,10 +382,15 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
                                 struct dr_err *err)
 {
     const uint64_t done_before = l->mark.done;
+    const uint64_t frames_before = l->mark.archive_frames;
     const enum dr_code rc = dr_step_begin(env, l, run_out, err);
     /* What an interrupted try turns out to have erased counts against the limits as well. */
     dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
     DR_TRY(rc);
+    /* Once its items are erased again, a second probe of such a frame would count them too. */
+    if (!l->is_undo && l->mark.archive_frames > frames_before) {
+        DR_TRY(dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, true, err));
+    }
     dr_control_seen(w->pool->control, l);
     for (bool is_done = false; !is_done;) {
         DR_TRY(one_batch(w, s, l, *run_out, &is_done, err));
