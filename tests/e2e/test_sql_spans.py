@@ -258,13 +258,22 @@ def play_trials(db, count):
 @case("postgres", "mariadb")
 def a_batch_that_is_killed_before_and_then_after_its_commit_counts_once(db):
     db.sql(f"CREATE TABLE twice (id int PRIMARY KEY); INSERT INTO twice SELECT seq FROM {db.series(400)};")
-    db.drover("sql", "purge", "--url", db.url, "--table", "twice", "--where", "id <= 300", "--batch-max", "50", "--yes",
-              fault="erase.before@2=kill", code=KILLED)
+    db.purge("twice", "id <= 300", batch=50, fault="erase.before@2=kill", code=KILLED)
     db.drover("run", "1", fault="erase.after=kill", code=KILLED)
     db.drover("run", "1")
     same((db.items()["done"], db.number("SELECT count(*) FROM twice")), (300, 100))
     db.drover("rollback", "1", "--yes")
     same(db.number("SELECT count(*) FROM twice"), 400)
+
+
+@case("postgres", "mariadb")
+def a_batch_that_a_killed_rollback_has_found_deleted_stays_counted(db):
+    db.sql(f"CREATE TABLE found (id int PRIMARY KEY); INSERT INTO found SELECT seq FROM {db.series(400)};")
+    db.purge("found", "id <= 300", batch=50, fault="erase.after@2=kill", code=KILLED)
+    deleted = 400 - db.number("SELECT count(*) FROM found")
+    db.drover("rollback", "1", "--yes", fault="restore.after=kill", code=KILLED)
+    db.drover("rollback", "1", "--yes")
+    same((db.items()["done"], db.items()["undone"], db.number("SELECT count(*) FROM found")), (deleted, deleted, 400))
 
 
 @case("postgres", "mariadb")

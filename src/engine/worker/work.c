@@ -387,8 +387,8 @@ static enum dr_code run_batches(struct worker *w, struct worker_store *s, struct
     /* What an interrupted try turns out to have erased counts against the limits as well. */
     dr_control_settle(w->pool->control, l->op_id, 0, l->mark.done - done_before);
     DR_TRY(rc);
-    /* Once its items are erased again, a second probe of such a frame would count them too. */
-    if (!l->is_undo && l->mark.archive_frames > frames_before) {
+    /* A second probe would count wrongly, once the frame's items are erased again or put back. */
+    if (l->mark.archive_frames > frames_before) {
         DR_TRY(dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, true, err));
     }
     dr_control_seen(w->pool->control, l);
