@@ -28,4 +28,10 @@ expect 0 "a table" -- "$drover" table create users --columns "id INTEGER PRIMARY
     --node "n1=sqlite:$top/n1.db" --yes --quiet
 expect_json 0 "other kinds show theirs" '.selection.shards == 2 and .selection.nodes[0].name == "n1" and .note == null' -- \
     "$drover" status 2
+
+sqlite3 "$db" "UPDATE t SET v = 'postgres://app:s3cret@db/shop' WHERE id = 1"
+expect 0 "a second purge" -- "$drover" sql purge --url "sqlite:$db" --table t --where "id <= 5" --yes --quiet
+expect 0 "a restore" -- "$drover" restore 3 --yes --quiet --filter '{"v": {"as_typed": "postgres://app:s3cret@db/shop"}}'
+expect_json 0 "no form of a filter shows a password" '.selection | tostring | test("app:") and (test("s3cret") | not)' -- \
+    "$drover" status 4
 finish

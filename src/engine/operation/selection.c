@@ -34,7 +34,7 @@ static json_t *hide(const char *key, json_t *value)
         return hide_text(key, value);
     }
     if (json_object_size(value) == 1 && dr_json_get_text(value, "as_typed") != NULL) {
-        return dr_json_share(value, "as_typed");
+        return hide_text(key, json_object_get(value, "as_typed"));
     }
     if (!json_is_object(value) && !json_is_array(value)) {
         return json_incref(value);
