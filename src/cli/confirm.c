@@ -194,12 +194,9 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
     return buf;
 }
 
-/* What is held is only renamed at first, so it can come back without an archive. */
 static bool has_hold(const json_t *summary)
 {
-    DR_AUTO(str) struct dr_str line = {0};
-    dr_plan_print_scope(json_object_get(summary, "scope"), "hold", &line);
-    return line.len > 0;
+    return dr_plan_scope_has_hold(json_object_get(summary, "scope"));
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */

@@ -37,10 +37,9 @@ static enum dr_code report_migration(const struct dr_cli *c, json_t *result, str
 {
     const json_t *stores = json_object_get(result, "needs_login");
     for (size_t i = 0; i < json_array_size(stores); i++) {
-        (void)fprintf(stderr,
-                      "warning: shared state keeps no passwords; to run or roll back its "
-                      "operations, add %s with its password to \"stores\" in the configuration\n",
-                      json_string_value(json_array_get(stores, i)));
+        dr_cli_warn("shared state keeps no passwords; to run or roll back its "
+                    "operations, add %s with its password to \"stores\" in the configuration",
+                    json_string_value(json_array_get(stores, i)));
     }
     if (c->is_json) {
         return dr_cli_put_json(result, err);

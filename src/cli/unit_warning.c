@@ -49,10 +49,9 @@ static void print_section(const json_t *section, const char *path, const char *c
     for (; *key != NULL; key++) {
         const json_t *value = json_object_get(section, *key);
         if (json_number_value(value) > 0 || dr_is_bare_number(json_string_value(value))) {
-            (void)fprintf(stderr,
-                          "warning: %s.%s in the configuration has no unit and means seconds; "
-                          "write it like \"90s\" or \"7d\"\n",
-                          path, *key);
+            dr_cli_warn("%s.%s in the configuration has no unit and means seconds; "
+                        "write it like \"90s\" or \"7d\"",
+                        path, *key);
         }
     }
 }

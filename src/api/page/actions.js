@@ -10,6 +10,9 @@ const steer = (op, action, body) => post(`operations/${op.id}/${action}`, body);
 const storeOf = op => !op.store.endsWith(':') && h('p', 'Server: ', h('code', op.store_name ? `${op.store_name} (${storeAddress(op.store)})` : op.store));
 const reasonInput = () => h('input', {maxlength: 200});
 
+/** An erasure's target is only a number of people. */
+const nameOf = op => (op.kind === 'subject.erase' ? 'yes' : op.target);
+
 /** As on the command line: typing the name makes the operator read it. */
 export function askForName(verb, name, content, submit) {
   const answer = h('input', {...VERBATIM, required: true, autofocus: true});
@@ -21,7 +24,7 @@ export function askForName(verb, name, content, submit) {
 
 export async function approve(op) {
   const {plan} = await get(`operations/${op.id}/plan`);
-  askForName('Start', op.target, [plan && planSentence(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
+  askForName('Start', nameOf(op), [plan && planSentence(plan), storeOf(op), scopeFacts(plan)], () => steer(op, 'resume'));
 }
 
 async function rollBack(op) {
@@ -30,7 +33,7 @@ async function rollBack(op) {
   const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
   const reason = reasonInput();
   const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Note (optional)', reason)];
-  askForName('Roll back', op.target, content, () => steer(op, 'rollback', {reason: reason.value}));
+  askForName('Roll back', nameOf(op), content, () => steer(op, 'rollback', {reason: reason.value}));
 }
 
 function stop(op) {

@@ -102,11 +102,10 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_request *r = p->request;
     if (r->irreversible) {
-        DR_AUTO(str) struct dr_str hold = {0};
-        dr_plan_print_scope(p->scope, "hold", &hold);
-        dr_str_add(out, hold.len > 0 ? "undo: possible with drover rollback until the hold ends; "
-                                       "then the job is IRREVERSIBLE\n"
-                                     : "undo: NONE, because the job is IRREVERSIBLE\n");
+        dr_str_add(out, dr_plan_scope_has_hold(p->scope)
+                            ? "undo: possible with drover rollback until the hold ends; "
+                              "then the job is IRREVERSIBLE\n"
+                            : "undo: NONE, because the job is IRREVERSIBLE\n");
         return;
     }
     dr_str_addf(out, "undo: possible with drover rollback for %" PRIu32 " day%s\n", r->archive_days,

@@ -173,6 +173,16 @@ static void print_after(const char *lead, const char *text, struct dr_str *out)
     }
 }
 
+bool dr_plan_scope_has_hold(const json_t *scope)
+{
+    for (size_t i = 0; i < json_array_size(scope); i++) {
+        if (strcmp(dr_json_get_string(json_array_get(scope, i), "label"), "hold") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out)
 {
     for (size_t i = 0; i < json_array_size(scope); i++) {

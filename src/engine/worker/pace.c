@@ -50,7 +50,7 @@ uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
     return clamp_items(is_probing(p) ? probe : items, t);
 }
 
-/* Whoever has changed the target, or tiny batches, has decided how long a batch may take. */
+/* An operator who has set another target time, or tiny batches, has chosen the pace. */
 void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients)
 {
     const bool holds_back = has_clients && t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL &&
