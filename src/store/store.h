@@ -319,6 +319,7 @@ struct dr_table_size {
 struct dr_take {
     const struct dr_budget *budget;
     const struct dr_cursor *from;
+    bool is_last; /* by the plan's count, which may be wrong */
     /* Called with the batch filled. Nothing is erased unless it returns DR_OK. */
     enum dr_code (*before_commit)(void *arg, struct dr_err *err);
     /* Optional. A store may call it when the batch is final and only has to be changed. From then

@@ -73,6 +73,16 @@ def a_small_purge_needs_no_statistics(db):
     check_small_purges(db, is_analyzed=False)
 
 
+@case("mariadb", long=INNODB)
+def a_walk_along_the_key_reads_the_rest_of_the_table_once(db):
+    reads = []
+    for rows in 30000, 90000:
+        create(db, "walked", "id int PRIMARY KEY, at int, note varchar(9)", "n, n, 'x'", rows, "at")
+        reads.append(reads_of_purge(db, "walked", "--where", "at <= 25000", "--where-timezone", "UTC"))
+        same(db.number("SELECT count(*) FROM walked"), rows - 25000)
+    same(round((reads[1] - reads[0]) / 60000), 1, f"passes over the rows that stay, by {reads}")
+
+
 @case("postgres", long=SERVERS)
 def a_long_list_of_keys_does_not_read_the_table(db):
     keys = pathlib.Path(db.folder + "-keys")

@@ -614,13 +614,13 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
 }
 
 /* A pass that follows a complete one usually finds nothing. Without columns and order the server
- * finds that out faster. */
+ * finds that out faster, and through any index. In a zone it must read as the walk does. */
 static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_err *err)
 {
     bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     dr_str_add(&q.text, "SELECT count(*)");
-    sql_store_add_from(&q, &c->walk);
+    add_from(&q, c->walk.table, q.zone == NULL ? NULL : c->walk.index->shown.name);
     sql_store_add_selection(&q, &c->walk, &is_first);
     *is_empty_out = dr_sql_send_number(&q) == 0;
     return q.rc;

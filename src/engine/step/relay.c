@@ -30,7 +30,7 @@ enum leg_state {
 };
 
 /* One take. Its thread owns everything here while it is TAKING or DECIDED, and
- * all but where the batch ends while it is CHANGING. */
+ * all but the size and the end of the batch while it is CHANGING. */
 struct leg {
     struct relay *relay;
     enum leg_state state;
@@ -148,13 +148,23 @@ static void finish(struct leg *l, enum dr_code verdict)
     l->is_connecting = false;
 }
 
-static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_budget *budget)
+/* `pending`: items before the batch that are not counted yet. */
+static bool is_last_batch(const struct dr_step_run *run, const struct dr_budget *budget,
+                          uint64_t pending)
+{
+    const uint64_t done = run->lease->mark.done + pending;
+    return done <= run->lease->estimated && run->lease->estimated - done <= budget->items_max;
+}
+
+static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_budget *budget,
+                  uint64_t pending)
 {
     l->range = run->spec.range;
     l->range.spec = l->spec != NULL ? l->spec : l->range.spec;
     l->budget = *budget;
     l->take = (struct dr_take){.budget = &l->budget,
                                .from = &l->from,
+                               .is_last = is_last_batch(run, budget, pending),
                                .before_commit = await_turn,
                                .after_reading = note_read,
                                .arg = l,
@@ -179,8 +189,8 @@ static void create_relay(struct dr_step_run *run)
     for (struct leg *l = r->leg; l < r->leg + 2; l++) {
         l->relay = r;
         l->spec = run->slices.spec == NULL ? NULL : dr_strdup(run->slices.spec);
-        l->is_connecting =
-            dr_batch_create(&l->take.batch, NULL) == DR_OK && start(l, run, &(struct dr_budget){0});
+        l->is_connecting = dr_batch_create(&l->take.batch, NULL) == DR_OK &&
+                           start(l, run, &(struct dr_budget){0}, 0);
     }
     if (dr_fault_pass("relay.connecting", NULL) != DR_OK) { /* a test needs them from now on */
         finish(&r->leg[0], DR_STOPPED);
@@ -204,7 +214,7 @@ static struct leg *find_free(struct relay *r)
 
 /* `after` NULL: at the start of the next slice. */
 static void begin_next(struct dr_step_run *run, const struct dr_budget *budget,
-                       const struct dr_cursor *after)
+                       const struct dr_cursor *after, uint64_t pending)
 {
     const struct slices *slices = &run->slices;
     const bool is_wanted =
@@ -221,7 +231,7 @@ static void begin_next(struct dr_step_run *run, const struct dr_budget *budget,
         l->from = *after;
     }
     if ((slices->count == 0 || dr_step_slice_spec(run, l->slice, &l->spec, NULL) == DR_OK) &&
-        start(l, run, budget)) {
+        start(l, run, budget, pending)) {
         run->relay->next = l;
     }
 }
@@ -236,7 +246,7 @@ void dr_relay_pass_on(struct dr_step_run *run)
     }
     if (run->relay != NULL) {
         run->relay->takes_slices_whole = take->from->len == 0 && b->is_end;
-        begin_next(run, take->budget, b->is_end ? NULL : &b->after);
+        begin_next(run, take->budget, b->is_end ? NULL : &b->after, take->count);
     } else if (run->lease->estimated >= run->lease->mark.done + take->count + ITEMS_LEFT_MIN) {
         create_relay(run);
     }
@@ -268,9 +278,10 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
     if (l != NULL) {
         run->relay->next = NULL;
         if (run->relay->takes_slices_whole && take->budget->is_unbraked) {
-            begin_next(run, take->budget, NULL);
+            begin_next(run, take->budget, NULL, 0);
         } else if (take->budget->is_unbraked && await_state(l, LEG_CHANGING) == LEG_CHANGING) {
-            begin_next(run, take->budget, l->take.batch->is_end ? NULL : &l->take.batch->after);
+            const struct dr_batch *b = l->take.batch;
+            begin_next(run, take->budget, b->is_end ? NULL : &b->after, b->count);
         }
         if (claim(l) && fits_turn(l, run, take)) {
             return give_turn(l, take, err);
@@ -281,6 +292,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
         finish(run->relay->next, DR_STOPPED);
         run->relay->next = NULL;
     }
+    take->is_last = is_last_batch(run, take->budget, 0);
     return dr_store_take(run->env->session.store, &run->spec.range, take, err);
 }
 
