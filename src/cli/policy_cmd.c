@@ -104,7 +104,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
             rc = is_real ? record(c->queue, set, err) : record_draft(set, look, err);
         }
     } else if (rc == DR_OK && loaded == DR_INPUT) {
-        dr_cli_warn("the policy file is wrong: %s", why.msg);
+        (void)fprintf(stderr, "drover: warning: the policy file is wrong: %s\n", why.msg);
     }
     return rc;
 }
@@ -462,7 +462,7 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
     }
     const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {
-        dr_cli_warn("these are the policies from before: %s", wrong);
+        (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
     }
     return print_answer(c, json_incref(answer), "policies", columns, fill_policy, err);
 }
