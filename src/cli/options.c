@@ -281,7 +281,7 @@ static enum dr_code take_option(int argc, const char *const *argv, int *at,
     /* "--data --json" is a forgotten value far more often than a folder named "--json". With a
      * space after the dashes it is a comment of SQL. "--note -n" must not end a dry run. */
     if (*at + 1 >= argc || (dr_starts_with(value, "--") && value[2] != ' ') ||
-        strcmp(value, "-n") == 0) {
+        dr_is_listed(value, "-n -ny -yn")) {
         return dr_fail(err, DR_USAGE, "--%s needs a value: --%s %s", dr_option_shown(o),
                        dr_option_shown(o), o->value);
     }

@@ -56,7 +56,11 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
     if (given == NULL && !is_skipping && json_object_get(d->job, "cut_chain") == NULL) {
         for (const struct dr_option *o = own; o->name != NULL; o++) {
             if (json_object_get(d->given, o->name) != NULL) {
-                return dr_fail(err, DR_USAGE, "--%s needs --%s", o->name, option);
+                const bool may_mean_newest =
+                    strcmp(o->name, "keep") == 0 && json_object_get(d->job, "table") != NULL;
+                return dr_fail(err, DR_USAGE, "--%s needs --%s%s", o->name, option,
+                               may_mean_newest ? "; to keep the newest rows, use --keep-newest"
+                                               : "");
             }
         }
         return DR_OK;

@@ -100,12 +100,6 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
                        "drover sql purge needs --where, --older-than, --keep-newest or "
                        "--keys-from; see drover help sql purge");
     }
-    if (json_object_get(d->job, "keep") != NULL &&
-        json_object_get(d->given, "with-children") == NULL) {
-        return dr_fail(err, DR_USAGE,
-                       "--keep names a table and needs --with-children; to keep the newest rows, "
-                       "use --keep-newest");
-    }
     if (list == NULL && json_object_get(d->job, "keys_columns") != NULL) {
         return dr_fail(err, DR_USAGE, "--keys-column needs --keys-from");
     }
