@@ -129,7 +129,7 @@ static json_t *live_json(struct stream *s, const struct dr_op *op)
                           (json_int_t)total, "rate", speed.items_s, "eta_s",
                           eta_json(op, speed, done, total)));
     dr_json_put(&j, "approved", json_boolean(dr_op_is_approved(op)));
-    dr_json_put(&j, "can_roll_back", json_boolean(dr_show_is_undo_possible(op)));
+    dr_json_put(&j, "can_roll_back", json_boolean(dr_show_is_undo_possible(api->serve->queue, op)));
     dr_json_put(&j, "can_roll_back_again",
                 json_boolean(can_roll_back_again(api->serve->queue, op)));
     dr_json_put(&j, "needs_person", json_boolean(needs_person(op)));

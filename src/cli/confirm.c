@@ -194,9 +194,9 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
     return buf;
 }
 
-static bool has_hold(const json_t *summary)
+static dr_wall_ms hold_end(const json_t *summary)
 {
-    return dr_plan_scope_has_hold(json_object_get(summary, "scope"));
+    return dr_plan_scope_hold_end(json_object_get(summary, "scope"));
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */
@@ -209,11 +209,16 @@ static void describe(const struct dr_op *op, const json_t *summary, char *buf, s
         (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, op->target,
                        dr_human_count(op->steps, count, sizeof count));
     } else {
-        (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
-                       name_items(op, summary, op->items_estimated, count),
-                       !op->is_irreversible ? ""
-                       : has_hold(summary)  ? " when the hold ends, without an archive"
-                                            : ", permanently and without an archive");
+        /* Steps that are commands have no count of their own. */
+        const uint64_t items =
+            dr_show_has_count(op)
+                ? op->items_estimated
+                : (uint64_t)json_integer_value(json_object_get(summary, "estimated"));
+        (void)snprintf(
+            buf, buf_bytes, "This %s %s%s.", say->does, name_items(op, summary, items, count),
+            !op->is_irreversible                ? ""
+            : hold_end(summary) > dr_wall_now() ? " when the hold ends, without an archive"
+                                                : ", permanently and without an archive");
     }
 }
 
@@ -273,6 +278,9 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
     dr_cli_warn_of_parts(summary);
+    if (hold_end(summary) > op->created_at && hold_end(summary) <= dr_wall_now()) {
+        dr_cli_warn("the hold of this plan is over, so the table is dropped at once");
+    }
     describe(op, summary, what, sizeof what);
     DR_TRY(read_scope(c, op, summary, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
@@ -294,7 +302,7 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
                        op->target, (long long)to_step);
     } else if (op->is_atomic ||
-               (op->archive_until == 0 && (!op->is_irreversible || has_hold(summary)))) {
+               (op->archive_until == 0 && (!op->is_irreversible || hold_end(summary) != 0))) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
         (void)snprintf(what, sizeof what, "This puts back %s.",

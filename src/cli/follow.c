@@ -413,9 +413,9 @@ static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 
 void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
 {
-    if (dr_show_is_undo_possible(op) && op->archive_until == 0) {
+    if (dr_show_is_undo_possible(c->queue, op) && op->archive_until == 0) {
         dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
-    } else if (dr_show_is_undo_possible(op)) {
+    } else if (dr_show_is_undo_possible(c->queue, op)) {
         char until[40];
         dr_cli_say(c, "undo: drover rollback %lld (until %s)", (long long)op->id,
                    dr_show_when(op->archive_until, until, sizeof until));
@@ -429,7 +429,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     char counts[DR_SHOW_COUNTS_BYTES];
     char took[32];
     DR_AUTO(str) struct dr_str what = {0};
-    if (op->items_undone > 0 && op->source_op == 0) {
+    if (op->items_undone > 0 && op->source_op == 0 && op->wish == DR_WISH_ROLLBACK) {
         struct dr_op rest = *op;
         rest.items_undone = 0;
         dr_str_addf(&what, "%s put back%s, ", dr_show_items(op, op->items_undone, done),

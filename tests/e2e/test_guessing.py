@@ -13,6 +13,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import time
 
 import paths  # noqa: F401
 from harness import (DROVER, INPUT, INTERRUPTED, KILLED, NOT_FOUND, PATIENCE_S, REFUSED, SUPPORT, USAGE, run_each,
@@ -148,7 +149,8 @@ def a_wrong_guess_gets_advice_and_runs_nothing(s):
     assert "--report" not in s.run("sql mask --remove", code=USAGE).stderr
     assert "hunter2" not in s.run("sql purge -phunter2", code=USAGE).stderr
     s.run("delete --url sqlite:app.db --table events --where 'id < 9' --yes", code=USAGE)
-    s.run(PURGE, "id < 9", "--note", "-n", "-y", code=USAGE)
+    for forgotten in "-n", "-ny":
+        s.run(PURGE, "id < 9", "--note", forgotten, "-y", code=USAGE)
     assert s.rows() == 300 and not (s.folder / "data").exists()
 
 
@@ -273,6 +275,34 @@ def a_held_drop_is_not_called_permanent(s):
                                               "mode": "drop", "irreversible": True, "hold_until": 1700000000000}))
     for said in at_once, s.answer("", "run job", code=REFUSED):
         assert "NONE" in said and "permanent" in said, said
+
+
+def a_saved_drop_says_when_its_hold_is_over(s):
+    end = time.time() + 3
+    (s.folder / "job").write_text(json.dumps({"kind": "sql.purge", "store": "sqlite:app.db", "table": "events",
+                                              "mode": "drop", "irreversible": True, "hold_until": int(end * 1000)}))
+    s.run("plan job --save")
+    until(lambda: time.time() > end)
+    said = s.answer("", "run 1", code=REFUSED)
+    assert "permanent" in said and "300 rows" in said, said
+    assert "warning" in s.run("run 1 -y --quiet").stderr
+
+
+def a_run_after_a_partial_rollback_ends_with_what_it_deleted(s):
+    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY)")
+    s.sql("INSERT INTO tags VALUES (1), (2)")
+    s.run("tenant drop --url sqlite:app.db --database main -y")
+    s.start("rollback 1 --to-step 1 -y").communicate(timeout=PATIENCE_S)
+    assert s.json("status 1")["items"]["undone"] > 0
+    said = s.run("run 1 -y").stderr
+    assert re.search(r"\d+ rows deleted", said) and s.rows() == 0, said
+
+
+def a_table_can_be_kept_without_deleting_children(s):
+    s.sql("CREATE TABLE tags (id INTEGER PRIMARY KEY, event INTEGER REFERENCES events)")
+    s.sql("INSERT INTO tags VALUES (1, 1)")
+    s.run(PURGE, "id <= 2", "--keep", "tags", "--skip-referenced", "-y")
+    same((s.rows(), s.sql("SELECT * FROM tags")), (299, [(1, 1)]))
 
 
 def an_erasure_takes_a_yes_and_no_advice_for_purges(s):
@@ -428,7 +458,7 @@ def a_held_table_has_no_count_and_can_come_back(s):
     drop.send_signal(signal.SIGINT)
     same(drop.wait(PATIENCE_S), INTERRUPTED)
     said = "".join(s.run(f"{command} 1").stdout for command in ("explain", "status", "report"))
-    assert "drover rollback 1" in said and "is irreversible" not in said, said
+    assert "drover rollback 1" in said and "is irreversible" not in said and s.json("explain 1")["can_undo"], said
     said += s.run("rollback 1 -y").stderr
     assert not re.search(r"\b0 (rows|of|deleted)", said), said
     same(s.rows(), 300)
@@ -462,7 +492,8 @@ CASES = {function.__name__: function for function in (
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
-    a_held_drop_is_not_called_permanent, an_erasure_takes_a_yes_and_no_advice_for_purges)}
+    a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
+    a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,

@@ -30,7 +30,7 @@ export async function approve(op) {
 async function rollBack(op) {
   const {plan} = await get(`operations/${op.id}/plan`).catch(() => ({})); // must not prevent a rollback
   const share = op.can_roll_back_again ? 'what is missing of the ' : '';
-  const what = op.atomic ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
+  const what = op.atomic || op.irreversible ? `undoes ${op.kind}` : `puts back ${share}${countedItems(op.items.done, op)}`;
   const reason = reasonInput();
   const content = [h('p', `This ${what} of ${op.target}.`), storeOf(op), scopeFacts(plan), field('Note (optional)', reason)];
   askForName('Roll back', nameOf(op), content, () => steer(op, 'rollback', {reason: reason.value}));

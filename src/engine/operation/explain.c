@@ -282,10 +282,10 @@ static void tell_undo(struct telling *t)
         dr_str_add(t->out, "It is irreversible: what is deleted is not archived.\n");
     } else if (op->is_archive_expired) {
         dr_str_add(t->out, "It cannot be undone any more: its archive has expired.\n");
-    } else if (dr_show_is_undo_possible(op) && op->archive_until > 0) {
+    } else if (dr_show_is_undo_possible(t->q, op) && op->archive_until > 0) {
         dr_str_addf(t->out, "It can be undone until %s: drover rollback %lld\n",
                     dr_show_when(op->archive_until, when, sizeof when), (long long)op->id);
-    } else if (dr_show_is_undo_possible(op)) {
+    } else if (dr_show_is_undo_possible(t->q, op)) {
         dr_str_addf(t->out, "It can be undone: drover rollback %lld\n", (long long)op->id);
     }
 }
@@ -356,7 +356,7 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
                                 const struct dr_str *text)
 {
     char holder[HOLDER_BYTES];
-    const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(op);
+    const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(q, op);
     return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b}", "operation", (json_int_t)op->id,
                      "status", dr_op_status_name(op->status), "waiting",
                      dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",

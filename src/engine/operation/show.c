@@ -60,11 +60,14 @@ json_t *dr_show_text_json(const char *text)
     return json_string(plain);
 }
 
-bool dr_show_is_undo_possible(const struct dr_op *op)
+bool dr_show_is_undo_possible(struct dr_queue *q, const struct dr_op *op)
 {
+    if (op->is_irreversible) {
+        return dr_show_is_undo_still_open(q, op);
+    }
     bool has_done = op->is_atomic ? op->count[DR_S_PROCESSED] > 0 : op->items_done > 0;
-    return !op->is_irreversible && !op->is_archive_expired && !op->is_past_no_return &&
-           op->status != DR_O_ROLLED_BACK && has_done;
+    return !op->is_archive_expired && !op->is_past_no_return && op->status != DR_O_ROLLED_BACK &&
+           has_done;
 }
 
 bool dr_show_has_count(const struct dr_op *op)

@@ -47,8 +47,8 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
 /* A text as JSON, NULL as null. Some were cut to fit a column, perhaps inside a character: then it
  * is shown in ASCII so that the rest can still be shown. */
 json_t *dr_show_text_json(const char *text);
-/* The archive is still there and an undo would be accepted at `now`. */
-bool dr_show_is_undo_possible(const struct dr_op *op);
+/* It has done something, and a rollback would be accepted. */
+bool dr_show_is_undo_possible(struct dr_queue *q, const struct dr_op *op);
 /* False for an operation made of commands, such as the drop of a table. */
 bool dr_show_has_count(const struct dr_op *op);
 /* It is irreversible, but has not come to its final step, so a rollback is still accepted. */
