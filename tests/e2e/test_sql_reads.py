@@ -106,6 +106,13 @@ def ages_of_a_few_tenants_use_their_index(db):
     must(db.number("SELECT count(*) FROM aged") == 49800 and reads < 10000, reads)
 
 
+@case("mariadb", long=SERVERS)
+def thousands_of_tenants_use_their_index(db):
+    create(db, "many", "id int PRIMARY KEY, tenant int", "n, n", 100000, "tenant")
+    reads = reads_of_purge(db, "many", "--where", f"tenant IN ({', '.join(map(str, range(7, 10500, 7)))})")
+    must(db.number("SELECT count(*) FROM many") == 98501 and reads < 50000, reads)
+
+
 @case("postgres")
 def a_listed_key_is_not_cut_to_fit_its_domain(db):
     keys = pathlib.Path(db.folder + "-keys")

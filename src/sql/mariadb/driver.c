@@ -22,7 +22,11 @@ static const char session_setup[] =
     "innodb_lock_wait_timeout = CAST(LEAST(@@innodb_lock_wait_timeout, %u) AS UNSIGNED), "
     "lock_wait_timeout = CAST(LEAST(@@lock_wait_timeout, %u) AS UNSIGNED), "
     "%s = 'READ-COMMITTED' %s";
-static const char mariadb_setup[] = ", max_statement_time = 0";
+
+/* From 1,000 values on, MariaDB would make a join of a list, and no longer see an index's ranges.
+ */
+static const char mariadb_setup[] = ", max_statement_time = 0"
+                                    " /*M!100318 , in_predicate_conversion_threshold = 0 */";
 
 /* MySQL 8 would report a table's size and AUTO_INCREMENT as they were up to a day ago. */
 static const char mysql_setup[] = "/*!50708 , max_execution_time = 0 */"
@@ -163,7 +167,7 @@ static enum dr_code log_rows(struct mariadb_link_conn *c, struct dr_err *err)
 static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                 struct dr_sqldb_info *info, struct dr_err *err)
 {
-    char sql[sizeof session_setup + sizeof mysql_setup + 64];
+    char sql[sizeof session_setup + sizeof mariadb_setup + sizeof mysql_setup + 64];
     uint64_t affected = 0;
     struct server_facts facts = {.info = info};
     uint32_t lock_s = dr_sqldb_url_lock_s(u);

@@ -11,14 +11,13 @@ enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL
 enum { POSTGRES_GRANTS_SETTINGS = 150000, LONG_LIST_ITEMS = 10 };
 enum { UNSHARED_TURN_MS = 150, WAKE_UP_MS = 2 };
 
-/* MariaDB and MySQL should not look up each key of a long list, or turn the list into a subquery.
- * Without the setting, the connection can serve the next part of an erasure. */
+/* MariaDB and MySQL should not look up each key of a long list. Without the setting, the connection
+ * can serve the next part of an erasure. */
 static void tune_for_lists(struct family_db *db)
 {
     if (db->needs_tuning && family_is_connected(db)) {
         db->needs_tuning = false;
-        dr_sql_command(&db->x, "SET eq_range_index_dive_limit = 10 /*M!100318 , "
-                               "in_predicate_conversion_threshold = 0 */");
+        dr_sql_command(&db->x, "SET eq_range_index_dive_limit = 10");
     }
 }
 
