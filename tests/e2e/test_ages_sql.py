@@ -268,7 +268,7 @@ def the_newest_of_each_parent_stay(site):
     run(site, keep_newest={"count": 4, "per": "ok", "by": "at"}, code=REFUSED)
 
 
-@case(*USUAL, long=ALL)
+@case(*ALL)
 def rows_that_vanish_in_mid_run_leave_enough(site):
     for kind in "sql.purge", "sql.purge-family":
         create(site, "at int, a int", [(n % 10, n // 10) for n in range(30)], "a, at")

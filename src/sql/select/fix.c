@@ -441,12 +441,11 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
     DR_AUTO(str) struct dr_str ranked = {0};
-    x->ranking =
-        (struct selection_ranking){.table = x->table,
-                                   .among = s->among,
-                                   .kept = s->newest->count,
-                                   .caches_subqueries = x->table->dialect == DR_SQL_MARIADB &&
-                                                        !dr_sqldb_info(x->db)->is_mysql};
+    x->ranking = (struct selection_ranking){.table = x->table,
+                                            .among = s->among,
+                                            .kept = s->newest->count,
+                                            .is_mysql = x->table->dialect == DR_SQL_MARIADB &&
+                                                        dr_sqldb_info(x->db)->is_mysql};
     DR_TRY(selection_ranking_find(s, &x->ranking, err));
 
     dr_str_addf(&ranked, "(%s) AND ", s->where);

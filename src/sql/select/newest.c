@@ -89,14 +89,29 @@ static void add_ranks(const struct selection_ranking *r, const char *more, struc
     dr_str_addf(out, "drover_rank > %" PRIu64, r->kept);
 }
 
-void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out)
+/* "(parts) IN (SELECT their aliases", from part `from` on. When MySQL 8.4 looks a row up in a
+ * derived table, it forgets the subquery's WHERE, so there that goes into a table of its own. */
+static void open_in(const struct selection_ranking *r, uint32_t from, struct dr_str *out)
 {
     dr_str_addc(out, '(');
-    add_parts(r, r->by + 1, r->count, "", out);
-    dr_str_add(out, ") IN (SELECT ");
-    add_aliases("", r->by + 1, r->count, out);
-    add_ranks(r, "", out);
+    add_parts(r, from, r->count, "", out);
+    dr_str_add(out, r->is_mysql ? ") IN (SELECT * FROM (SELECT " : ") IN (SELECT ");
+    add_aliases("", from, r->count, out);
+}
+
+static void close_in(const struct selection_ranking *r, struct dr_str *out)
+{
+    if (r->is_mysql) {
+        dr_str_addf(out, " LIMIT %" PRId64 ") drover_in", INT64_MAX);
+    }
     dr_str_addc(out, ')');
+}
+
+void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out)
+{
+    open_in(r, r->by + 1, out);
+    add_ranks(r, "", out);
+    close_in(r, out);
 }
 
 void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
@@ -139,7 +154,7 @@ static void add_cutoff(const struct selection_ranking *r, uint32_t part, const c
     dr_str_addf(out, " LIMIT 1 OFFSET %" PRIu64 ")", r->kept - 1);
 }
 
-/* For a server that runs each subquery once for each parent. */
+/* For MariaDB, which runs each subquery only once for each parent. */
 static void add_comparison(const struct selection_ranking *r, struct dr_str *out)
 {
     for (int i = 0; i < 2; i++) {
@@ -187,14 +202,12 @@ static void add_cutoffs(const struct selection_ranking *r, const char *keys, str
 void selection_add_outranked(const struct selection_ranking *r, const char *keys,
                              struct dr_str *out)
 {
-    if (r->by == 0 || r->caches_subqueries) {
+    if (r->by == 0 || (r->table->dialect == DR_SQL_MARIADB && !r->is_mysql)) {
         add_comparison(r, out);
         return;
     }
-    dr_str_add(out, "((");
-    add_parts(r, 0, r->count, "", out);
-    dr_str_add(out, ") IN (SELECT ");
-    add_aliases("", 0, r->count, out);
+    dr_str_addc(out, '(');
+    open_in(r, 0, out);
     dr_str_add(out, " FROM (SELECT ");
     add_aliases("", 0, r->count, out);
     for (uint32_t i = r->by; i < r->count; i++) {
@@ -211,5 +224,7 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
     add_aliases("", r->by + 1, r->count, out);
     dr_str_add(out, ") < (");
     add_aliases("kept_", r->by + 1, r->count, out);
-    dr_str_add(out, "))) IS TRUE");
+    dr_str_addc(out, ')');
+    close_in(r, out);
+    dr_str_add(out, ") IS TRUE");
 }

@@ -49,7 +49,7 @@ struct selection_ranking {
     const struct dr_sql_table *table;
     const char *among;
     uint64_t kept;
-    bool caches_subqueries; /* MariaDB, but not MySQL */
+    bool is_mysql;
     const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];
     uint32_t by, count;
 };
