@@ -13,7 +13,10 @@ import shapes
 from bench_sql import BATCH, OPTIONS
 from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
 
-KINDS = ("postgres", "mariadb", "mysql")
+KINDS, ROWS = ("postgres", "mariadb", "mysql"), 500000
+# Title, whose speed, and as a multiple of whose. One DELETE, which archives nothing, shows what the server allows.
+RATIOS = (("of script", "drover", "script"), ("checked script", "checked", "script"),
+          ("of pt-archiver", "drover", "pt-archiver"), ("one DELETE, of pt-archiver", "one DELETE", "pt-archiver"))
 
 
 def run(*command: object) -> None:
@@ -49,16 +52,18 @@ def settle(db: Database) -> None:
     os.sync()
 
 
-def contest(job: shapes.Job, program: str, rounds: int) -> None:
+def contest(job: shapes.Job, args: argparse.Namespace) -> None:
     peaks: list[int] = []
-    contestants: dict[str, Callable[[], None]] = {"script": job.run_script,
-                                                  "checked": lambda: job.run_script(is_checked=True),
-                                                  "drover": lambda: peaks.append(run_drover(program, job))}
-    if job.db.kind == "mariadb" and job.shape.job in ("age", "tenants") and shutil.which("pt-archiver"):
-        contestants["pt-archiver"] = lambda: run_pt_archiver(job)
+    contestants: dict[str, Callable[[], object]] = {"script": job.run_script,
+                                                    "drover": lambda: peaks.append(run_drover(args.drover, job))}
+    if not args.brief:
+        contestants["checked"] = lambda: job.run_script(is_checked=True)
+        if job.db.kind == "mariadb" and job.shape.job in ("age", "tenants") and shutil.which("pt-archiver"):
+            contestants["pt-archiver"] = lambda: run_pt_archiver(job)
+            contestants["one DELETE"] = lambda: job.db.sql(f"DELETE FROM t WHERE {job.where};")
     seconds: dict[str, list[float]] = {name: [] for name in contestants}
     outcomes = set()
-    for _ in range(rounds):
+    for _ in range(args.rounds):
         for name, work in contestants.items():
             shapes.copy(job.db, job.shape.key)
             settle(job.db)
@@ -69,10 +74,10 @@ def contest(job: shapes.Job, program: str, rounds: int) -> None:
     if len(outcomes) != 1:
         raise RuntimeError(f"{job.shape.name}: the contestants left different rows: {outcomes}")
     took = {name: statistics.median(found) for name, found in seconds.items()}
-    other = f"{took['pt-archiver'] / took['drover']:.2f}" if "pt-archiver" in took else ""
-    print(f"{job.shape.name:26} {job.count:9} {took['script']:9.2f} {took['drover']:9.2f}"
-          f" {took['script'] / took['drover']:10.2f} {took['script'] / took['checked']:15.2f} {other:>15}"
-          f" {max(peaks):4}", flush=True)
+    ratios = "".join(f"{took[rival] / took[name]:{len(title) + 2}.2f}" if rival in took and name in took
+                     else " " * (len(title) + 2) for title, name, rival in RATIOS)
+    print(f"{job.shape.name:26} {job.count:9} {took['script']:9.2f} {took['drover']:9.2f}{ratios} {max(peaks):4}",
+          flush=True)
 
 
 def time_empty_night(db: Database, program: str, folder: str) -> None:
@@ -90,16 +95,18 @@ def time_empty_night(db: Database, program: str, folder: str) -> None:
 def measure(kind: str, args: argparse.Namespace) -> None:
     folder = os.path.realpath(args.dir)
     os.makedirs(folder, exist_ok=True)
-    db = Database(kind, os.path.join(folder, kind), OPTIONS[kind])
+    # InnoDB reads past the system's cache, so its own must grow with the table.
+    megabytes = 512 * (max(1, args.rows // ROWS) if kind != "postgres" else 1)
+    db = Database(kind, os.path.join(folder, kind), tuple(o.replace("512M", f"{megabytes}M") for o in OPTIONS[kind]))
     try:
         for key in ("integer", "uuid"):
             shapes.fill(db, key, args.rows)
-        print(f"{f'{kind}, {args.rows} rows':26} {'rows':>9} {'script, s':>9} {'drover, s':>9} {'of script':>10}"
-              f" {'checked script':>15} {'of pt-archiver':>15} {'MiB':>4}")
+        print(f"{f'{kind}, {args.rows} rows':26} {'rows':>9} {'script, s':>9} {'drover, s':>9}"
+              f"{''.join('  ' + title for title, _, _ in RATIOS)} {'MiB':>4}")
         time_empty_night(db, args.drover, folder)
         for shape in shapes.SHAPES:
             if not args.shape or shape.name in args.shape:
-                contest(shapes.Job(db, shape, args.rows, folder), args.drover, args.rounds)
+                contest(shapes.Job(db, shape, args.rows, folder), args)
     finally:
         db.stop()
         shutil.rmtree(os.path.join(folder, "data"), ignore_errors=True)
@@ -109,8 +116,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("drover")
     parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
-    parser.add_argument("--rows", type=int, default=500000)
+    parser.add_argument("--rows", type=int, default=ROWS)
     parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--brief", action="store_true", help="only drover and the plain script")
     parser.add_argument("--kind", action="append", choices=KINDS)
     parser.add_argument("--shape", action="append", choices=[shape.name for shape in shapes.SHAPES])
     args = parser.parse_args()
