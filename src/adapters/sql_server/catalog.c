@@ -50,6 +50,10 @@ static void derive_mariadb_column(struct dr_arena *a, const char *base, struct s
     c->param = c->class != SQL_STORE_DECIMAL ? "?"
                                              : dr_arena_printf(a, "CAST(? AS DECIMAL%.*s)",
                                                                (int)strcspn(details, " "), details);
+    c->is_duration = strcmp(base, "time") == 0;
+    if (c->is_duration) { /* MySQL would read a bare parameter as a date, and lose 100 hours */
+        c->param = "CAST(CAST(? AS CHAR) AS TIME(6))";
+    }
     if (strcmp(base, "bit") == 0) {
         c->param = "CAST(CONV(HEX(?), 16, 10) AS UNSIGNED)";
         c->rank = c->param;

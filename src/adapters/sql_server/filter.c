@@ -177,8 +177,7 @@ static void add_time_value(struct dr_sql_script *q, const struct sql_store_colum
     if (q->is_pg) {
         dr_str_addf(&q->text, "?::%s", c->type);
     } else {
-        bool is_time = dr_starts_with(c->type, "time") && !dr_starts_with(c->type, "timestamp");
-        dr_str_add(&q->text, is_time ? "CAST(? AS TIME(6))" : "CAST(? AS DATETIME(6))");
+        dr_str_add(&q->text, c->is_duration ? c->param : "CAST(? AS DATETIME(6))");
     }
     dr_sql_bind(q, v);
 }
@@ -300,6 +299,15 @@ static bool add_list(struct dr_sql_script *q, const struct sql_store_column *c,
 static void add_in(struct dr_sql_script *q, const struct sql_store_column *c,
                    const struct dr_term *t)
 {
+    if (c->is_duration) {
+        dr_str_addf(&q->text, "(%s", nothing);
+        for (uint32_t i = 0; i < t->value_count; i++) {
+            dr_str_add(&q->text, " OR ");
+            add_compare(q, c, DR_F_EQ, &t->value[i]);
+        }
+        dr_str_addc(&q->text, ')');
+        return;
+    }
     bool is_plain = is_number_class(c->class) || c->class == SQL_STORE_TIME;
     if (is_plain || c->class == SQL_STORE_TEXT) {
         if (!add_list(q, c, t, false) || is_plain) {

@@ -129,8 +129,8 @@ void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t
         add_key_arrays(q, t, keys, pick, from, upto);
         return;
     }
-    if (t->key_count == 1 && !sql_store_is_shifted(q, &t->column[t->key[0]])) {
-        const struct sql_store_column *c = &t->column[t->key[0]];
+    const struct sql_store_column *c = &t->column[t->key[0]];
+    if (t->key_count == 1 && !sql_store_is_shifted(q, c) && !c->is_duration) {
         dr_str_addf(&q->text, "%s IN (", c->quoted);
         for (uint64_t i = from; i < upto; i++) {
             dr_str_add(&q->text, i == from ? "" : ",");

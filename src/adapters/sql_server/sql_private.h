@@ -50,6 +50,7 @@ struct sql_store_column {
     bool is_oid;  /* may point to a large object of PostgreSQL */
     bool is_bool; /* PostgreSQL's boolean, which is read as an integer */
     bool is_unsigned;
+    bool is_duration; /* TIME of MariaDB or MySQL. On MySQL no IN of parameters matches one. */
     bool is_sortable; /* its values compare the way they are sorted, so a walk may follow it */
 };
 
