@@ -9,6 +9,7 @@ import random
 import shutil
 import sys
 import threading
+import time
 
 from sql_site import open_site
 from harness import ALL, INNODB, IS_LONG, KILLED, REFUSED, SERVERS, case, must, run_cases, same, until
@@ -106,11 +107,47 @@ def ages_of_a_few_tenants_use_their_index(db):
     must(db.number("SELECT count(*) FROM aged") == 49800 and reads < 10000, reads)
 
 
+@case("mariadb", "postgres", long=SERVERS)
+def a_few_rows_that_several_indexes_find_do_not_cost_the_table(db):
+    now = int(time.time())
+    create(db, "either", "id int PRIMARY KEY, tenant int, at bigint, note text",
+           f"n, n % 1000, {now} - 60 * (60000 - n), 'x'", 60000, "tenant")
+    db.sql("CREATE INDEX either_at ON either (at); CREATE TABLE gone (tenant int PRIMARY KEY);"
+           f"INSERT INTO gone VALUES (3), (5); ANALYZE {'TABLE' * (db.kind in INNODB)} either, gone;")
+    for selection, left in ((("--where", f"tenant = 1 OR at <= {now - 60 * 59900}"), 59841),
+                            (("--where", "tenant IN (SELECT tenant FROM gone)"), 59723),
+                            (("--older-than", "100d", "--field", "at", "--age-per", "tenant", "--age-for", "7=1h"),
+                             59664)):
+        reads = reads_of_purge(db, "either", *selection, "--batch-max", "40")
+        same(db.number("SELECT count(*) FROM either"), left)
+        # MySQL merges no indexes if one of them has a range for the whole expression.
+        must(reads < 20000 or (db.kind, selection[0]) == ("mysql", "--older-than"), (selection, reads))
+    db.drover("rollback", "1", "--yes")
+    same(db.number("SELECT count(*) FROM either"), 59723)
+
+
 @case("mariadb", long=SERVERS)
 def thousands_of_tenants_use_their_index(db):
     create(db, "many", "id int PRIMARY KEY, tenant int", "n, n", 100000, "tenant")
     reads = reads_of_purge(db, "many", "--where", f"tenant IN ({', '.join(map(str, range(7, 10500, 7)))})")
     must(db.number("SELECT count(*) FROM many") == 98501 and reads < 50000, reads)
+
+
+@case("mysql", long=INNODB)
+def durations_are_found_by_their_key_and_by_a_filter(db):
+    db.sql("CREATE TABLE lasting (v time(2) PRIMARY KEY, owner int, took time(2));"
+           "INSERT INTO lasting VALUES ('-1:00', 1, '0:00'), ('10:00', 1, '10:00'), ('100:00', 1, '100:00'),"
+           " ('11:00', 2, '11:00');")
+    db.there_and_back("lasting", "owner = 1")
+    for condition, left in ({"in": ["10:00:00", "100:00:00"]}, 2), ({"eq": "100:00:00"}, 3):
+        shutil.rmtree(db.data)
+        job = pathlib.Path(db.folder + "-job")
+        job.write_text(json.dumps({"kind": "purge", "store": db.url, "database": "drover", "collection": "lasting",
+                                   "filter": {"took": condition}, "allow_scan": True}))
+        db.drover("run", job, "--yes")
+        same((db.number("SELECT count(*) FROM lasting"), db.number("SELECT count(*) FROM lasting WHERE took = 0")),
+             (left, 1))
+        db.drover("rollback", "1", "--yes")
 
 
 @case("postgres")

@@ -63,6 +63,7 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     r->out->uses_index = is_key && is_sorted && !dr_sql_is(type, "ALL");
     r->out->estimate = rows->type == DR_V_NULL ? -1 : dr_sql_int(rows);
     r->out->cost = r->out->estimate;
+    r->out->is_whole = dr_sql_is(type, "ALL") || dr_sql_is(type, "index");
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
         r->walk->index != NULL && dr_sql_is(&v[4 + extra], r->walk->index->shown.name);
@@ -86,6 +87,31 @@ static enum dr_code explain_mariadb(struct sql_store *s, const struct sql_store_
     return dr_sql_send(&q, take_step, &r);
 }
 
+struct join {
+    const char *table;
+    bool is_mysql;
+    double rows; /* of the tables so far */
+    int64_t *out;
+};
+
+/* A subquery may have become a join that begins with its table. */
+static enum dr_code take_joined(void *arg, const struct dr_value *v, uint32_t count,
+                                struct dr_err *err)
+{
+    struct join *j = arg;
+    const uint32_t extra = j->is_mysql ? 1 : 0;
+    if (count < 10 + 2 * extra || v[0].type == DR_V_NULL || dr_sql_int(&v[0]) != 1 ||
+        v[8 + extra].type == DR_V_NULL) {
+        return DR_OK;
+    }
+    j->rows *= (double)dr_sql_int(&v[8 + extra]);
+    if (dr_sql_is(&v[2], j->table) && !dr_sql_is(&v[3 + extra], "ALL") &&
+        !dr_sql_is(&v[3 + extra], "index") && j->rows < (double)*j->out) {
+        *j->out = (int64_t)j->rows;
+    }
+    return DR_OK;
+}
+
 /* ---- PostgreSQL: JSON ---- */
 
 struct finding {
@@ -101,6 +127,11 @@ static bool is_node(const json_t *plan, const char *type)
 {
     const char *node = dr_json_get_text(plan, "Node Type");
     return node != NULL && strcmp(node, type) == 0;
+}
+
+static double cost_of(const json_t *plan)
+{
+    return json_number_value(json_object_get(plan, "Total Cost"));
 }
 
 static const json_t *main_child(const json_t *plan)
@@ -125,7 +156,7 @@ static void read_plan(const json_t *plan, struct finding *f)
         f->scan = dr_json_get_text(plan, "Node Type");
         f->index = dr_json_get_text(plan, "Index Name");
         f->rows = dr_json_get_integer(plan, "Plan Rows");
-        f->cost = json_number_value(json_object_get(plan, "Total Cost"));
+        f->cost = cost_of(plan);
         f->condition = dr_json_get_text(plan, "Index Cond");
         plan = main_child(plan);
     }
@@ -164,6 +195,34 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
                    f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
                    f.has_sort ? ", then a sort" : "");
     json_decref(j);
+    return DR_OK;
+}
+
+/* Counts the plan's scans of the table, in subqueries too, and those that read all of it. One that
+ * costs more than `most` ends early, as in a merge join. */
+static void count_scans(const json_t *plan, const char *table, double most, uint32_t *all,
+                        uint32_t *whole)
+{
+    const json_t *plans = json_object_get(plan, "Plans");
+    if (strcmp(dr_json_get_string(plan, "Relation Name"), table) == 0) {
+        *all += 1;
+        *whole += json_object_get(plan, "Index Cond") == NULL &&
+                  !is_node(plan, "Bitmap Heap Scan") && cost_of(plan) <= most;
+    }
+    for (size_t i = 0; i < json_array_size(plans); i++) {
+        count_scans(json_array_get(plans, i), table, most, all, whole);
+    }
+}
+
+static enum dr_code take_unforced(void *arg, const struct dr_value *v, uint32_t count,
+                                  struct dr_err *err)
+{
+    const struct join *j = arg;
+    uint32_t all = 0, whole = 0;
+    DR_AUTO(json) json_t *answer = json_loadb(v[0].data, v[0].len, 0, NULL);
+    const json_t *plan = json_object_get(json_array_get(answer, 0), "Plan");
+    count_scans(plan, j->table, 4 * cost_of(plan), &all, &whole);
+    *j->out = all > 0 && whole == 0 ? dr_json_get_integer(plan, "Plan Rows") : *j->out;
     return DR_OK;
 }
 
@@ -245,6 +304,19 @@ enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_wal
     *out = (struct sql_store_explained){.estimate = -1};
     return s->is_pg ? ask_postgres_forced(s, &tried, NULL, out, err)
                     : explain_mariadb(s, &tried, NULL, out, err);
+}
+
+enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_walk *w,
+                                    int64_t *out, struct dr_err *err)
+{
+    const struct sql_store_walk unforced = {.table = w->table,
+                                            .filter = w->filter,
+                                            .spec = {.where = w->spec.where, .zone = w->spec.zone}};
+    struct join j = {w->table->name, s->info->is_mysql, 1, out};
+    *out = INT64_MAX;
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(s, &unforced, err);
+    make_query(&q, &unforced, NULL, s->is_pg ? "EXPLAIN (FORMAT JSON)" : "EXPLAIN");
+    return dr_sql_send(&q, s->is_pg ? take_unforced : take_joined, &j);
 }
 
 enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_walk *w,

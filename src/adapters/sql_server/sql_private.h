@@ -490,7 +490,8 @@ struct sql_store_explained {
     bool is_narrowed;     /* the conditions give a range of the walked index */
     bool has_other_index; /* they give a range of another, which the server reads and sorts */
     int64_t estimate;
-    int64_t cost; /* comparable between the indexes of one table */
+    int64_t cost;  /* comparable between the indexes of one table */
+    bool is_whole; /* InnoDB would go through all of the index or table */
 };
 /* What the server would do with the expression alone, if it had to use this index. */
 enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_walk *w,
@@ -499,6 +500,10 @@ enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_wal
 /* An index that finds the selected rows in any order. *out stays NULL if there is none. */
 enum dr_code sql_store_find_listing(struct sql_store *s, const struct sql_store_walk *w,
                                     const struct sql_store_index **out, struct dr_err *err);
+/* How many rows the server would read to find the selected ones in any order, by any indexes.
+ * INT64_MAX if it would go through the table. */
+enum dr_code sql_store_try_unforced(struct sql_store *s, const struct sql_store_walk *w,
+                                    int64_t *out, struct dr_err *err);
 /* Sets c->serving_index for c->filter. */
 enum dr_code sql_store_survey_listing(struct sql_store *s, struct sql_store_table *t,
                                       struct dr_arena *a, struct dr_collection *c,

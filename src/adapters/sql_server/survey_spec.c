@@ -10,6 +10,7 @@
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
 
+enum { UNFORCED_ROWS_MAX = 500000, UNFORCED_GAIN = 4 }; /* the list of keys stays small */
 enum { PARTITIONS_MAX = 200, SAMPLE_ROWS = 2000, EQUAL_ROWS_MAX = 500 };
 
 /* ---- ends of the walk ---- */
@@ -320,6 +321,7 @@ static enum dr_code count_rows(struct sql_store *s, struct facts *f,
 struct choice {
     const struct sql_store_index *serving; /* gives the selected rows in its order, or NULL */
     int64_t cost;
+    bool is_whole;                         /* that walk would read all of its index */
     const struct sql_store_index *listing; /* only finds them, or NULL */
 };
 
@@ -341,6 +343,7 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
         if (tried.is_narrowed && (out->serving == NULL || tried.cost < out->cost ||
                                   (tried.cost == out->cost && x == w->index))) {
             out->cost = tried.cost;
+            out->is_whole = tried.is_whole;
             out->serving = x;
         }
     }
@@ -396,7 +399,32 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
     return explain_both(s, f, err);
 }
 
-/* Keeps the order of the walk, and takes its keys from an index that gives no such order. */
+/* A walk follows one index. For a subquery the server may know a much shorter way, and so may
+ * InnoDB for an OR, where the walk's index is forced. Counts the rows if it does. */
+static enum dr_code prefer_unforced(struct sql_store *s, struct facts *f,
+                                    const struct choice *other, struct dr_collection *c, bool *out,
+                                    struct dr_err *err)
+{
+    const struct sql_store_walk *w = &f->walk;
+    const int64_t walked =
+        other->serving == NULL || other->is_whole ? w->table->rows_estimate : other->cost;
+    int64_t rows = INT64_MAX;
+    if (walked > DR_SMALL_ITEMS_MAX && other->listing == NULL && w->index != NULL &&
+        !w->spec.is_slice && !w->spec.drops_partitions &&
+        (other->serving == NULL || (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {
+        DR_TRY(sql_store_try_unforced(s, w, &rows, err));
+    }
+    const uint64_t most = (uint64_t)walked / UNFORCED_GAIN;
+    if (rows <= UNFORCED_ROWS_MAX && (uint64_t)rows < most) {
+        DR_TRY(count_rows(s, f, w->index, c, err));
+        *out = c->rows_matched <= UNFORCED_ROWS_MAX && c->rows_matched < most;
+        c->is_total_estimated &= *out; /* they are counted again */
+    }
+    return DR_OK;
+}
+
+/* Keeps the order of the walk, and takes its keys from an index that gives no such order. If that
+ * is NULL, the server chooses. */
 static enum dr_code list_by(struct facts *f, const struct sql_store_index *x, struct dr_err *err)
 {
     sql_store_walk_listed(&f->walk, x);
@@ -404,7 +432,7 @@ static enum dr_code list_by(struct facts *f, const struct sql_store_index *x, st
     f->is_unique = false;
     f->explained.uses_index = true;
     dr_copy_text(f->explained.plan, sizeof f->explained.plan, "one query lists the rows");
-    return dr_json_set(f->moment, "listed_index", json_string(x->shown.name), err);
+    return dr_json_set(f->moment, "listed_index", json_string(x == NULL ? "" : x->shown.name), err);
 }
 
 /* PostgreSQL guesses that few rows match an expression it has no statistics for, and would read and
@@ -446,6 +474,13 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     const bool may_list = !is_key_given || w->is_listed || f->explained.has_other_index;
     if (f->moment != NULL && other.serving == NULL && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
+    }
+    bool is_unforced = false;
+    if (f->moment != NULL && !is_key_given) {
+        DR_TRY(prefer_unforced(s, f, &other, c, &is_unforced, err));
+    }
+    if (is_unforced) {
+        return list_by(f, NULL, err);
     }
     DR_TRY(count_rows(s, f, other.serving != NULL ? other.serving : other.listing, c, err));
     bool is_key_best = false;

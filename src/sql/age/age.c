@@ -352,24 +352,37 @@ static enum dr_code add_case(struct writing *w, bool is_numbered, struct dr_err 
     return DR_OK;
 }
 
-/* Where all other tenants are kept for ever, this lets an index on the tenant serve. It selects no
- * less than the CASE does. */
-static enum dr_code add_listed_only(struct writing *w, struct dr_err *err)
+static bool goes_sooner(const struct dr_age *age, const struct dr_age_group *group)
+{
+    return dr_age_cutoff_s(age, group->span) > dr_age_cutoff_s(age, age->span);
+}
+
+/* Lets an index on the tenant find the rows that go sooner than the others. It selects no less than
+ * the CASE does. */
+static enum dr_code add_sooner(struct writing *w, struct dr_err *err)
 {
     const struct dr_age *age = w->x->age;
-    size_t tenants = 0;
-    for (size_t g = 0; g < age->group_count; g++) {
-        tenants += age->group[g].count;
+    const char *before = "(";
+    size_t tenants = 0, groups = 0;
+    for (const struct dr_age_group *g = age->group; g < age->group + age->group_count; g++) {
+        tenants += goes_sooner(age, g) ? g->count : 0;
+        groups += goes_sooner(age, g);
     }
-    if (!age->span.is_forever || tenants > REPEATED_TENANTS_MAX ||
-        age->group_count > REPEATED_GROUPS_MAX) {
+    if (groups == 0 || tenants > REPEATED_TENANTS_MAX || groups > REPEATED_GROUPS_MAX) {
         return DR_OK;
     }
-    for (size_t g = 0; g < age->group_count; g++) {
-        dr_str_add(&w->sql, g == 0 ? "(" : " OR ");
-        DR_TRY(add_tenants(w, &age->group[g], err));
-        dr_str_add(&w->sql, " AND ");
-        add_before(w, age->group[g].span);
+    for (const struct dr_age_group *g = age->group; g < age->group + age->group_count; g++) {
+        if (goes_sooner(age, g)) {
+            dr_str_add(&w->sql, before);
+            DR_TRY(add_tenants(w, g, err));
+            dr_str_add(&w->sql, " AND ");
+            add_before(w, g->span);
+            before = " OR ";
+        }
+    }
+    if (!age->span.is_forever) {
+        dr_str_add(&w->sql, " OR ");
+        add_before(w, age->span);
     }
     dr_str_add(&w->sql, ") AND ");
     return DR_OK;
@@ -385,7 +398,7 @@ static enum dr_code add_condition(struct writing *w, struct dr_err *err)
         return DR_OK;
     }
     dr_str_add(&w->sql, " AND ");
-    DR_TRY(add_listed_only(w, err));
+    DR_TRY(add_sooner(w, err));
     return add_case(w, false, err);
 }
 
