@@ -275,7 +275,13 @@ def commands_and_daemons_share_a_due_time(site):
             stack.enter_context(site.daemon("--config", site.data / "drover.json", "--policies", site.file,
                                             data=site.home / "second"))
         site.policy("run", "--due")
-        until(lambda: [run["status"] for run in site.runs()] == ["done"] * 12)
+
+        def are_done():
+            runs = site.runs()
+            assert [run["status"] for run in runs] == ["done"] * 12, [run for run in runs if run["status"] != "done"]
+            return True
+
+        until(are_done, ignoring=AssertionError)
     assert len({(run["policy"], run["due_at"]) for run in site.runs()}) == 12 and site.left() == 94
 
 
