@@ -210,10 +210,9 @@ static void describe(const struct dr_op *op, const json_t *summary, char *buf, s
                        dr_human_count(op->steps, count, sizeof count));
     } else {
         /* Steps that are commands have no count of their own. */
-        const uint64_t items =
-            dr_show_has_count(op)
-                ? op->items_estimated
-                : (uint64_t)json_integer_value(json_object_get(summary, "estimated"));
+        const uint64_t items = dr_show_has_count(op)
+                                   ? op->items_estimated
+                                   : (uint64_t)dr_json_get_integer(summary, "estimated");
         (void)snprintf(
             buf, buf_bytes, "This %s %s%s.", say->does, name_items(op, summary, items, count),
             !op->is_irreversible                ? ""

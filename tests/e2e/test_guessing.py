@@ -493,7 +493,8 @@ CASES = {function.__name__: function for function in (
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
-    a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent, an_erasure_takes_a_yes_and_no_advice_for_purges)}
+    a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
+    an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,

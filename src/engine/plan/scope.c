@@ -187,7 +187,7 @@ dr_wall_ms dr_plan_scope_hold_end(const json_t *scope)
 {
     dr_wall_ms until = 0;
     for (size_t i = 0; until == 0 && i < json_array_size(scope); i++) {
-        until = json_integer_value(json_object_get(json_array_get(scope, i), "held_until"));
+        until = dr_json_get_integer(json_array_get(scope, i), "held_until");
     }
     return until;
 }
