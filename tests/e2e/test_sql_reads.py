@@ -122,6 +122,11 @@ def a_few_rows_that_several_indexes_find_do_not_cost_the_table(db):
         same(db.number("SELECT count(*) FROM either"), left)
         # MySQL merges no indexes if one of them has a range for the whole expression.
         must(reads < 20000 or (db.kind, selection[0]) == ("mysql", "--older-than"), (selection, reads))
+    # An index that has the column only in second place is read whole.
+    db.sql(f"DROP INDEX either_x {'ON either' * (db.kind in INNODB)}; CREATE INDEX either_y ON either (at, tenant);")
+    for selection in ("--where", "tenant = 9"), ("--where", "tenant = 9 OR note = 'y'"):
+        must("--allow-scan" in db.drover("sql", "purge", "--url", db.url, "--table", "either", *selection, "--yes",
+                                         code=REFUSED), selection)
     db.drover("rollback", "1", "--yes")
     same(db.number("SELECT count(*) FROM either"), 59723)
 

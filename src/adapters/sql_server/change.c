@@ -139,8 +139,10 @@ const char *sql_store_lock_words(const struct sql_store *s)
 uint64_t sql_store_keys_each(const struct sql_store_table *t)
 {
     uint64_t fit = SQL_STORE_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
-    /* Keys of several columns are joined by OR there, and each row is compared with all of them. */
-    const bool is_chain = t->key_count > 1 && t->described->dialect == DR_SQL_MARIADB;
+    /* Such keys are joined by OR there, and each row is compared with all of them. */
+    const bool is_chain =
+        t->described->dialect == DR_SQL_MARIADB &&
+        (t->key_count > 1 || (t->key_count == 1 && t->column[t->key[0]].is_duration));
     const uint64_t most = is_chain ? SQL_STORE_KEYS_MAX / 10 : SQL_STORE_KEYS_MAX;
     return fit < most ? fit : most;
 }

@@ -45,6 +45,12 @@ struct reading {
     bool is_read;
 };
 
+/* Such a step shows only the rows of the LIMIT, and must rank behind every range. */
+static bool is_whole(const struct dr_value *type)
+{
+    return dr_sql_is(type, "ALL") || dr_sql_is(type, "index");
+}
+
 static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
@@ -62,8 +68,7 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     r->is_read = true;
     r->out->uses_index = is_key && is_sorted && !dr_sql_is(type, "ALL");
     r->out->estimate = rows->type == DR_V_NULL ? -1 : dr_sql_int(rows);
-    r->out->cost = r->out->estimate;
-    r->out->is_whole = dr_sql_is(type, "ALL") || dr_sql_is(type, "index");
+    r->out->cost = is_whole(type) ? INT64_MAX - 1 : r->out->estimate;
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
         r->walk->index != NULL && dr_sql_is(&v[4 + extra], r->walk->index->shown.name);
@@ -105,8 +110,7 @@ static enum dr_code take_joined(void *arg, const struct dr_value *v, uint32_t co
         return DR_OK;
     }
     j->rows *= (double)dr_sql_int(&v[8 + extra]);
-    if (dr_sql_is(&v[2], j->table) && !dr_sql_is(&v[3 + extra], "ALL") &&
-        !dr_sql_is(&v[3 + extra], "index") && j->rows < (double)*j->out) {
+    if (dr_sql_is(&v[2], j->table) && !is_whole(&v[3 + extra]) && j->rows < (double)*j->out) {
         *j->out = (int64_t)j->rows;
     }
     return DR_OK;

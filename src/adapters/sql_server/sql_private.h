@@ -490,8 +490,7 @@ struct sql_store_explained {
     bool is_narrowed;     /* the conditions give a range of the walked index */
     bool has_other_index; /* they give a range of another, which the server reads and sorts */
     int64_t estimate;
-    int64_t cost;  /* comparable between the indexes of one table */
-    bool is_whole; /* InnoDB would go through all of the index or table */
+    int64_t cost; /* comparable between the indexes of one table */
 };
 /* What the server would do with the expression alone, if it had to use this index. */
 enum dr_code sql_store_try_index(struct sql_store *s, const struct sql_store_walk *w,

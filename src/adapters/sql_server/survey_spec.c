@@ -321,7 +321,6 @@ static enum dr_code count_rows(struct sql_store *s, struct facts *f,
 struct choice {
     const struct sql_store_index *serving; /* gives the selected rows in its order, or NULL */
     int64_t cost;
-    bool is_whole;                         /* that walk would read all of its index */
     const struct sql_store_index *listing; /* only finds them, or NULL */
 };
 
@@ -343,7 +342,6 @@ static enum dr_code find_serving(struct sql_store *s, const struct sql_store_wal
         if (tried.is_narrowed && (out->serving == NULL || tried.cost < out->cost ||
                                   (tried.cost == out->cost && x == w->index))) {
             out->cost = tried.cost;
-            out->is_whole = tried.is_whole;
             out->serving = x;
         }
     }
@@ -400,26 +398,21 @@ static enum dr_code change_index(struct sql_store *s, struct facts *f,
 }
 
 /* A walk follows one index. For a subquery the server may know a much shorter way, and so may
- * InnoDB for an OR, where the walk's index is forced. Counts the rows if it does. */
-static enum dr_code prefer_unforced(struct sql_store *s, struct facts *f,
-                                    const struct choice *other, struct dr_collection *c, bool *out,
-                                    struct dr_err *err)
+ * InnoDB for an OR, where the walk's index is forced. */
+static enum dr_code try_unforced(struct sql_store *s, const struct sql_store_walk *w,
+                                 const struct choice *other, bool *is_shorter_out,
+                                 struct dr_err *err)
 {
-    const struct sql_store_walk *w = &f->walk;
-    const int64_t walked =
-        other->serving == NULL || other->is_whole ? w->table->rows_estimate : other->cost;
+    const int64_t all = w->table->rows_estimate;
+    const int64_t walked = other->serving == NULL || other->cost > all ? all : other->cost;
     int64_t rows = INT64_MAX;
     if (walked > DR_SMALL_ITEMS_MAX && other->listing == NULL && w->index != NULL &&
         !w->spec.is_slice && !w->spec.drops_partitions &&
-        (other->serving == NULL || (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {
+        ((other->serving == NULL && dr_sql_has_name(w->spec.where, "select")) ||
+         (!s->is_pg && dr_sql_has_name(w->spec.where, "or")))) {
         DR_TRY(sql_store_try_unforced(s, w, &rows, err));
     }
-    const uint64_t most = (uint64_t)walked / UNFORCED_GAIN;
-    if (rows <= UNFORCED_ROWS_MAX && (uint64_t)rows < most) {
-        DR_TRY(count_rows(s, f, w->index, c, err));
-        *out = c->rows_matched <= UNFORCED_ROWS_MAX && c->rows_matched < most;
-        c->is_total_estimated &= *out; /* they are counted again */
-    }
+    *is_shorter_out = rows <= UNFORCED_ROWS_MAX && rows * UNFORCED_GAIN < walked;
     return DR_OK;
 }
 
@@ -475,14 +468,16 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     if (f->moment != NULL && other.serving == NULL && may_list) {
         DR_TRY(sql_store_find_listing(s, w, &other.listing, err));
     }
-    bool is_unforced = false;
+    bool is_shorter = false;
     if (f->moment != NULL && !is_key_given) {
-        DR_TRY(prefer_unforced(s, f, &other, c, &is_unforced, err));
+        DR_TRY(try_unforced(s, w, &other, &is_shorter, err));
     }
-    if (is_unforced) {
+    const struct sql_store_index *finding = other.serving != NULL ? other.serving : other.listing;
+    DR_TRY(count_rows(s, f, is_shorter ? w->index : finding, c, err));
+    if (is_shorter && c->chunk[0].is_rows_known && c->rows_matched <= UNFORCED_ROWS_MAX &&
+        !dr_sql_is_many(c->rows_matched, c->rows_total)) {
         return list_by(f, NULL, err);
     }
-    DR_TRY(count_rows(s, f, other.serving != NULL ? other.serving : other.listing, c, err));
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
         dr_sql_is_many(c->rows_matched, c->rows_total)) {

@@ -586,10 +586,11 @@ static enum dr_code read_listed(void *arg, const struct dr_value *position, uint
     sql_store_add_from_key(&q, t);
     sql_store_add_and(&q, &is_first);
     sql_store_add_keys(&q, t, key, pick, 0, count);
-    /* In this form no planner searches the other index again. */
+    /* In this form no planner searches the other index again. But PostgreSQL would work out all of
+     * a subquery for each part of the list. */
     dr_str_add(&q.text, " AND (TRUE");
     sql_store_add_selection(&q, w, &is_first);
-    dr_str_add(&q.text, ") IS TRUE");
+    dr_str_add(&q.text, q.is_pg && w->index == NULL ? ")" : ") IS TRUE");
     DR_TRY(read_rows(c, &q, is_first, &is_over));
     *is_full_out = !is_over;
     return DR_OK;

@@ -357,11 +357,18 @@ static bool goes_sooner(const struct dr_age *age, const struct dr_age_group *gro
     return dr_age_cutoff_s(age, group->span) > dr_age_cutoff_s(age, age->span);
 }
 
-/* Lets an index on the tenant find the rows that go sooner than the others. It selects no less than
- * the CASE does. */
+/* Lets an index on the tenant find the rows that go sooner than the others. It selects what the
+ * CASE does, except that a cutoff in the repeated hour of autumn may leave rows for the next run.
+ */
 static enum dr_code add_sooner(struct writing *w, struct dr_err *err)
 {
     const struct dr_age *age = w->x->age;
+    const struct dr_sql_column *tenant = NULL;
+    DR_TRY(selection_find_column(w->table, "older_than.tenant", age->tenant, &tenant, err));
+    if (!age->span.is_forever &&
+        !(selection_leads_index(w->table, tenant) && selection_leads_index(w->table, w->column))) {
+        return DR_OK;
+    }
     const char *before = "(";
     size_t tenants = 0, groups = 0;
     for (const struct dr_age_group *g = age->group; g < age->group + age->group_count; g++) {
