@@ -259,6 +259,14 @@ def a_killed_run_is_finished_and_not_repeated(site):
     assert "planned" not in {op["status"] for op in json.loads(site.drover("--json", "status"))}
 
 
+@case("postgres")
+def a_run_that_stalls_while_it_is_stored_does_not_lose_its_night(site):
+    site.write(p={})
+    site.at("2031-01-02T03:16")
+    site.policy("run", "--due", fault="queue.put.half=delay:4000")
+    assert [(run["status"], run["items"]) for run in site.runs()] == [("done", 10)] and site.left() == 90
+
+
 @case(*BOTH)
 def commands_and_daemons_share_a_due_time(site):
     site.write(**{f"p{n}": {"where": f"id = {n}"} for n in range(1, 7)})

@@ -6,7 +6,7 @@
  *     queued -> planning -> nothing_due | failed | superseded
  *        ^         |-> waiting -> rejected | superseded, or approved: queued
  *        |         '-> running: the operation is stored on hold, tied to the run, then started
- *        '-- the policy was edited meanwhile */
+ *        '-- the policy was edited meanwhile, or the shared state was lost for a moment */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
@@ -203,6 +203,13 @@ static void record_plan(struct outcome *o, struct dr_policy_change *c)
     }
 }
 
+/* The shared state ends the session of a writer that stalls, and then the plan is used up. */
+static bool is_worth_repeating(const struct outcome *o)
+{
+    return o->place == DR_AT_DATA && o->attempt->tries < TRIES_MAX &&
+           (o->failure->code == DR_UNREACHABLE || o->failure->code == DR_UNKNOWN);
+}
+
 static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err *err)
 {
     struct outcome *o = arg;
@@ -211,11 +218,11 @@ static enum dr_code record(void *arg, struct dr_policy_change *c, struct dr_err 
     if (!is_mine(o->attempt, c)) {
         return DR_OK;
     }
-    if (o->failure != NULL) {
+    if (o->failure != NULL && !is_worth_repeating(o)) {
         fail_run(c, o->failure->code, o->place, dr_secrecy_conceal(o->failure->msg));
     } else if (c->policy.halt[0] != '\0') {
         dr_policy_end_run(c, DR_RUN_SUPERSEDED, "the policy was paused or suspended");
-    } else if (c->is_busy || strcmp(c->policy.job, c->run.job) != 0 ||
+    } else if (o->failure != NULL || c->is_busy || strcmp(c->policy.job, c->run.job) != 0 ||
                strcmp(c->policy.accepted, o->verdict.compared) != 0) {
         c->run.status = DR_RUN_QUEUED;
         c->is_changed = true;
