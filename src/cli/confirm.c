@@ -135,17 +135,21 @@ static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, 
                    : DR_OK;
 }
 
+static enum dr_code read_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
+                             struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err));
+    return text == NULL ? DR_OK : dr_json_parse("stored job", text, strlen(text), out, err);
+}
+
 /* For a plan that was stored without a scope. */
 static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                         struct dr_err *err)
 {
-    DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *job = NULL;
     struct dr_request *request = NULL;
-    DR_TRY(dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err));
-    if (text != NULL) {
-        DR_TRY(dr_json_parse("stored job", text, strlen(text), &job, err));
-    }
+    DR_TRY(read_job(c, op, &job, err));
     DR_TRY(dr_request_parse(job, "stored job", &request, err));
     request->planned_at = op->created_at;
     enum dr_code rc = dr_steer_read_tuning(c->queue, op->id, &request->tuning, err);
@@ -194,13 +198,15 @@ static const char *name_items(const struct dr_op *op, const json_t *summary, uin
     return buf;
 }
 
-static dr_wall_ms hold_end(const json_t *summary)
+/* Until when an irreversible job only renames what it removes; 0 if it does not. */
+static dr_wall_ms hold_end(const json_t *job)
 {
-    return dr_plan_scope_hold_end(json_object_get(summary, "scope"));
+    return dr_json_get_integer(job, "hold_until");
 }
 
 /* Kinds with a fixed store change structure, so their size is given in steps. */
-static void describe(const struct dr_op *op, const json_t *summary, char *buf, size_t buf_bytes)
+static void describe(const struct dr_op *op, const json_t *job, const json_t *summary, char *buf,
+                     size_t buf_bytes)
 {
     char count[ITEMS_BYTES];
     const struct dr_kind *kind = dr_kinds_find(op->kind);
@@ -213,11 +219,11 @@ static void describe(const struct dr_op *op, const json_t *summary, char *buf, s
         const uint64_t items = dr_show_has_count(op)
                                    ? op->items_estimated
                                    : (uint64_t)dr_json_get_integer(summary, "estimated");
-        (void)snprintf(
-            buf, buf_bytes, "This %s %s%s.", say->does, name_items(op, summary, items, count),
-            !op->is_irreversible                ? ""
-            : hold_end(summary) > dr_wall_now() ? " when the hold ends, without an archive"
-                                                : ", permanently and without an archive");
+        (void)snprintf(buf, buf_bytes, "This %s %s%s.", say->does,
+                       name_items(op, summary, items, count),
+                       !op->is_irreversible            ? ""
+                       : hold_end(job) > dr_wall_now() ? " when the hold ends, without an archive"
+                                                       : ", permanently and without an archive");
     }
 }
 
@@ -258,7 +264,7 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
     dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
     dr_copy_text(op.target, sizeof op.target, dr_request_target(p->request));
     dr_copy_text(op.store_url, sizeof op.store_url, dr_or_empty(p->request->store_url));
-    describe(&op, summary, what, sizeof what);
+    describe(&op, p->request->json, summary, what, sizeof what);
     return dr_cli_confirm_op(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, &op, err);
 }
 
@@ -277,10 +283,12 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
     dr_cli_warn_of_parts(summary);
-    if (hold_end(summary) > op->created_at && hold_end(summary) <= dr_wall_now()) {
+    DR_AUTO(json) json_t *job = NULL;
+    DR_TRY(op->is_irreversible ? read_job(c, op, &job, err) : DR_OK);
+    if (hold_end(job) > op->created_at && hold_end(job) <= dr_wall_now()) {
         dr_cli_warn("the hold of this plan is over, so the table is dropped at once");
     }
-    describe(op, summary, what, sizeof what);
+    describe(op, job, summary, what, sizeof what);
     DR_TRY(read_scope(c, op, summary, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
     return dr_cli_confirm_op(c, scope, what, op, err);
@@ -300,8 +308,8 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     if (to_step != 0) {
         (void)snprintf(what, sizeof what, "This undoes the steps of %s after step %lld.",
                        op->target, (long long)to_step);
-    } else if (op->is_atomic ||
-               (op->archive_until == 0 && (!op->is_irreversible || hold_end(summary) != 0))) {
+    } else if (op->is_atomic || !dr_show_has_count(op) ||
+               (op->archive_until == 0 && !op->is_irreversible)) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
     } else {
         (void)snprintf(what, sizeof what, "This puts back %s.",

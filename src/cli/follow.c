@@ -413,10 +413,13 @@ static void say_incomplete(struct dr_cli *c, const struct dr_op *op)
 
 void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
 {
-    if (dr_show_is_undo_possible(c->queue, op) && op->archive_until == 0) {
+    char until[40];
+    if (!dr_show_is_undo_possible(c->queue, op)) {
+        return;
+    }
+    if (op->archive_until == 0) {
         dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
-    } else if (dr_show_is_undo_possible(c->queue, op)) {
-        char until[40];
+    } else {
         dr_cli_say(c, "undo: drover rollback %lld (until %s)", (long long)op->id,
                    dr_show_when(op->archive_until, until, sizeof until));
     }

@@ -277,6 +277,16 @@ def a_held_drop_is_not_called_permanent(s):
         assert "NONE" in said and "permanent" in said, said
 
 
+def the_rollback_of_a_held_drop_counts_no_rows(s):
+    drop = s.start("sql purge --url sqlite:app.db --table events --mode drop --irreversible --hold 7d -y")
+    until(lambda: not s.sql("SELECT 1 FROM sqlite_master WHERE name = 'events'"))
+    drop.terminate()
+    drop.communicate(timeout=PATIENCE_S)
+    said = s.answer("events", "rollback 1")
+    assert "This undoes" in said and "puts back" not in said, said
+    same(s.rows(), 300)
+
+
 def a_saved_drop_says_when_its_hold_is_over(s):
     end = time.time() + 3
     (s.folder / "job").write_text(json.dumps({"kind": "sql.purge", "store": "sqlite:app.db", "table": "events",
@@ -295,7 +305,8 @@ def a_run_after_a_partial_rollback_ends_with_what_it_deleted(s):
     s.start("rollback 1 --to-step 1 -y").communicate(timeout=PATIENCE_S)
     assert s.json("status 1")["items"]["undone"] > 0
     said = s.run("run 1 -y").stderr
-    assert re.search(r"\d+ rows deleted", said) and s.rows() == 0, said
+    deleted, back = map(int, re.search(r"(\d+) rows deleted, (\d+) put back", said).groups())
+    same((deleted - back, s.rows()), (302, 0), said)
 
 
 def a_table_can_be_kept_without_deleting_children(s):
@@ -492,6 +503,7 @@ CASES = {function.__name__: function for function in (
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
+    the_rollback_of_a_held_drop_counts_no_rows,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
     an_erasure_takes_a_yes_and_no_advice_for_purges)}

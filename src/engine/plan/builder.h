@@ -131,8 +131,6 @@ DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct 
 
 /* Adds the line "label: text" to what the plan and every confirmation show. */
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
-/* Says that a table is kept under the name `held` before it is dropped. */
-void dr_plan_add_held(struct dr_plan *p, const char *held, dr_wall_ms until);
 /* A warning that a person who is asked to confirm the plan must first accept by name. */
 void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect);
 

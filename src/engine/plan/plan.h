@@ -115,8 +115,6 @@ const json_t *dr_plan_scope(const struct dr_plan *p);
 /* As much of that as the request tells without a survey. Release with json_decref. */
 DR_MUST enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out,
                                               struct dr_err *err);
-/* Until when an irreversible job only renames what it removes; 0 if it does not. */
-dr_wall_ms dr_plan_scope_hold_end(const json_t *scope);
 /* Prints a scope (may be NULL) as lines of "label: text": all, or those with `only_label`. */
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out);
 /* One line, without its end, for the summary of a plan that has no steps. */

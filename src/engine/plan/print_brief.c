@@ -102,7 +102,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_request *r = p->request;
     if (r->irreversible) {
-        dr_str_add(out, dr_plan_scope_hold_end(p->scope) > r->planned_at
+        dr_str_add(out, dr_json_get_integer(r->json, "hold_until") > r->planned_at
                             ? "undo: possible with drover rollback until the hold ends; "
                               "then the job is IRREVERSIBLE\n"
                             : "undo: NONE, because the job is IRREVERSIBLE\n");

@@ -49,16 +49,6 @@ void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *eff
     p->has_failed |= json_object_set_new(line, "accept", json_string(name)) != 0;
 }
 
-void dr_plan_add_held(struct dr_plan *p, const char *held, dr_wall_ms until)
-{
-    char date[DR_ZONE_TIME_BYTES];
-    (void)dr_wall_text(until, date, sizeof date);
-    dr_plan_add_scope(p, until > p->request->planned_at ? "hold" : "warning",
-                      "kept as %s until %s, then dropped", held, date);
-    json_t *line = json_array_get(p->scope, json_array_size(p->scope) - 1);
-    p->has_failed |= json_object_set_new(line, "held_until", json_integer(until)) != 0;
-}
-
 static const char *date_text(const struct dr_request *r, dr_wall_ms at,
                              char buf[DR_ZONE_TIME_BYTES])
 {
@@ -181,15 +171,6 @@ static void print_after(const char *lead, const char *text, struct dr_str *out)
         dr_str_add(out, lead);
         dr_print_cell(out, text, 0, false);
     }
-}
-
-dr_wall_ms dr_plan_scope_hold_end(const json_t *scope)
-{
-    dr_wall_ms until = 0;
-    for (size_t i = 0; until == 0 && i < json_array_size(scope); i++) {
-        until = dr_json_get_integer(json_array_get(scope, i), "held_until");
-    }
-    return until;
 }
 
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out)

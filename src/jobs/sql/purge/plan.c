@@ -335,7 +335,8 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
                 dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", held));
     if (want->hold_until > 0) {
         (void)dr_wall_text(want->hold_until, date, sizeof date);
-        dr_plan_add_held(p, held, want->hold_until);
+        dr_plan_add_scope(p, want->hold_until > p->request->planned_at ? "hold" : "warning",
+                          "kept as %s until %s, then dropped", held, date);
         add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
                     dr_plan_text(p, "hold until %s:", date));
     }
