@@ -360,11 +360,6 @@ static void a_take_needs_its_archive_its_budget_and_its_epoch(void **state)
                            .before_commit = answer_with,
                            .arg = &answer,
                            .batch = s->batch};
-    if (dr_sqldb_info(s->db)->is_mysql) { /* without DELETE ... RETURNING it takes nothing */
-        assert_ok(s, dr_store_take(s->store, &r, &take, &s->err));
-        assert_int_equal(rows_of(s, "w"), 300);
-        return;
-    }
     assert_fails(s, DR_FULL, dr_store_take(s->store, &r, &take, &s->err));
     assert_int_equal(rows_of(s, "w"), 300);
     answer = DR_OK;
