@@ -136,14 +136,13 @@ const char *sql_store_lock_words(const struct sql_store *s)
     return can_skip ? " FOR UPDATE SKIP LOCKED" : " FOR UPDATE";
 }
 
-uint64_t sql_store_keys_each(const struct sql_store_table *t)
+uint64_t sql_store_keys_each(const struct sql_store_change *c)
 {
+    const struct sql_store_table *t = c->table;
+    const struct dr_sql_script zoned = {.is_pg = c->store->is_pg, .zone = c->walk.spec.zone};
     uint64_t fit = SQL_STORE_PARAMS_MAX / (t->key_count == 0 ? 1 : t->key_count);
-    /* Such keys are joined by OR there, and each row is compared with all of them. */
-    const bool is_chain =
-        t->described->dialect == DR_SQL_MARIADB &&
-        (t->key_count > 1 || (t->key_count == 1 && t->column[t->key[0]].is_duration));
-    const uint64_t most = is_chain ? SQL_STORE_KEYS_MAX / 10 : SQL_STORE_KEYS_MAX;
+    const uint64_t most =
+        sql_store_chains_keys(&zoned, t) ? SQL_STORE_KEYS_MAX / 10 : SQL_STORE_KEYS_MAX;
     return fit < most ? fit : most;
 }
 
@@ -316,7 +315,7 @@ static enum dr_code spare_referenced(struct sql_store_change *c, const uint64_t 
 enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                enum sql_store_look look, struct dr_err *err)
 {
-    uint64_t each = sql_store_keys_each(c->table);
+    uint64_t each = sql_store_keys_each(c);
     uint64_t *left = dr_arena_alloc(c->arena, (each + 1) * sizeof *left);
     for (uint64_t i = 0; i < count; i++) {
         c->state[pick[i]] = SQL_STORE_ABSENT;

@@ -253,7 +253,7 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
 {
     const uint64_t count = c->batch->count;
     const bool is_range = is_span(c);
-    const uint64_t each = is_range ? count : sql_store_keys_each(c->table);
+    const uint64_t each = is_range ? count : sql_store_keys_each(c);
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
     c->strangers = 0;
@@ -330,7 +330,7 @@ enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *p
     if (c->range->mask != NULL) {
         return sql_store_mask_same(c, pick, count, err);
     }
-    uint64_t each = sql_store_keys_each(c->table);
+    uint64_t each = sql_store_keys_each(c);
     uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
     for (uint64_t i = 0; i < count; i++) {

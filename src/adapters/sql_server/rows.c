@@ -121,6 +121,12 @@ static void add_key_arrays(struct dr_sql_script *q, const struct sql_store_table
     }
 }
 
+bool sql_store_chains_keys(const struct dr_sql_script *q, const struct sql_store_table *t)
+{
+    const struct sql_store_column *c = &t->column[t->key[0]];
+    return !q->is_pg && (t->key_count > 1 || sql_store_is_shifted(q, c) || c->is_duration);
+}
+
 void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
                         uint64_t upto)
@@ -130,7 +136,7 @@ void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t
         return;
     }
     const struct sql_store_column *c = &t->column[t->key[0]];
-    if (t->key_count == 1 && !sql_store_is_shifted(q, c) && !c->is_duration) {
+    if (!sql_store_chains_keys(q, t)) {
         dr_str_addf(&q->text, "%s IN (", c->quoted);
         for (uint64_t i = from; i < upto; i++) {
             dr_str_add(&q->text, i == from ? "" : ",");

@@ -338,6 +338,8 @@ void sql_store_add_read_key(struct dr_sql_script *q,
 void sql_store_add_key_columns(struct dr_sql_script *q, const struct sql_store_table *t);
 enum dr_code sql_store_key_decode(const struct sql_store_table *t, const struct dr_item *item,
                                   struct dr_value *key, struct dr_err *err);
+/* Whether a list of keys is joined by OR, so that the server compares each row with all of them. */
+bool sql_store_chains_keys(const struct dr_sql_script *q, const struct sql_store_table *t);
 /* "(key is one of the items pick[from] .. pick[upto - 1])". */
 void sql_store_add_keys(struct dr_sql_script *q, const struct sql_store_table *t,
                         const struct dr_value *keys, const uint64_t *pick, uint64_t from,
@@ -393,7 +395,7 @@ void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_scri
 void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
 enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
                                  struct dr_err *err);
-uint64_t sql_store_keys_each(const struct sql_store_table *t); /* of one statement */
+uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statement */
 /* Copy the states of keys to the items that name them again. */
 void sql_store_settle_doubles(struct sql_store_change *c);
 
