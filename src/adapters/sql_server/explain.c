@@ -45,6 +45,22 @@ struct reading {
     bool is_read;
 };
 
+/* The columns of one row of EXPLAIN. */
+struct step {
+    const struct dr_value *id, *table, *type, *possible_keys, *key, *rows, *note;
+};
+
+static bool read_step(bool is_mysql, const struct dr_value *v, uint32_t count, struct step *out)
+{
+    const uint32_t extra = is_mysql ? 1 : 0; /* MySQL shows partitions in front of the type */
+    if (count < 10 + 2 * extra) {
+        return false;
+    }
+    *out = (struct step){&v[0],         &v[2],         &v[3 + extra], &v[4 + extra],
+                         &v[5 + extra], &v[8 + extra], &v[count - 1]};
+    return true;
+}
+
 /* Such a step shows only the rows of the LIMIT, and must rank behind every range. */
 static bool is_whole(const struct dr_value *type)
 {
@@ -55,14 +71,11 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
                               struct dr_err *err)
 {
     struct reading *r = arg;
-    uint32_t extra = r->is_mysql ? 1 : 0; /* MySQL shows partitions in front of the type */
-    if (r->is_read || count < 10 + 2 * extra) {
+    struct step step;
+    if (r->is_read || !read_step(r->is_mysql, v, count, &step)) {
         return DR_OK; /* the first step is the table's own, subqueries follow */
     }
-    const struct dr_value *type = &v[3 + extra];
-    const struct dr_value *key = &v[5 + extra];
-    const struct dr_value *rows = &v[8 + extra];
-    const struct dr_value *note = &v[count - 1];
+    const struct dr_value *type = step.type, *key = step.key, *rows = step.rows, *note = step.note;
     bool is_sorted = note->len == 0 || memmem(note->data, note->len, "filesort", 8) == NULL;
     bool is_key = r->walk->index != NULL && dr_sql_is(key, r->walk->index->shown.name);
     r->is_read = true;
@@ -71,7 +84,7 @@ static enum dr_code take_step(void *arg, const struct dr_value *v, uint32_t coun
     r->out->cost = is_whole(type) ? INT64_MAX - 1 : r->out->estimate;
     /* The index is forced, so it is the only possible key: listed if it gives a range at all. */
     r->out->is_narrowed =
-        r->walk->index != NULL && dr_sql_is(&v[4 + extra], r->walk->index->shown.name);
+        r->walk->index != NULL && dr_sql_is(step.possible_keys, r->walk->index->shown.name);
     const char *how = dr_sql_is(type, "ALL")     ? "full table scan"
                       : dr_sql_is(type, "index") ? "index scan in order"
                       : dr_sql_is(type, "range") ? "index range scan"
@@ -104,13 +117,13 @@ static enum dr_code take_joined(void *arg, const struct dr_value *v, uint32_t co
                                 struct dr_err *err)
 {
     struct join *j = arg;
-    const uint32_t extra = j->is_mysql ? 1 : 0;
-    if (count < 10 + 2 * extra || v[0].type == DR_V_NULL || dr_sql_int(&v[0]) != 1 ||
-        v[8 + extra].type == DR_V_NULL) {
+    struct step step;
+    if (!read_step(j->is_mysql, v, count, &step) || step.id->type == DR_V_NULL ||
+        dr_sql_int(step.id) != 1 || step.rows->type == DR_V_NULL) {
         return DR_OK;
     }
-    j->rows *= (double)dr_sql_int(&v[8 + extra]);
-    if (dr_sql_is(&v[2], j->table) && !is_whole(&v[3 + extra]) && j->rows < (double)*j->out) {
+    j->rows *= (double)dr_sql_int(step.rows);
+    if (dr_sql_is(step.table, j->table) && !is_whole(step.type) && j->rows < (double)*j->out) {
         *j->out = (int64_t)j->rows;
     }
     return DR_OK;
@@ -166,20 +179,24 @@ static void read_plan(const json_t *plan, struct finding *f)
     }
 }
 
+/* Subqueries nest deeper, and partitions take more bytes, than a user's JSON may. */
+static enum dr_code parse_plan(const struct dr_value *v, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(json)
+    json_t *answer = v->type == DR_V_TEXT ? json_loadb(v->data, v->len, 0, NULL) : NULL;
+    *out = json_incref(json_object_get(json_array_get(answer, 0), "Plan"));
+    return *out != NULL ? DR_OK
+                        : dr_fail(err, DR_INPUT, "the server's answer to EXPLAIN is not JSON");
+}
+
 static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t count,
                               struct dr_err *err)
 {
     struct reading *r = arg;
     struct finding f = {0};
-    if (count < 1 || v[0].type != DR_V_TEXT) {
-        return DR_OK;
-    }
-    /* Subqueries nest deeper, and partitions take more bytes, than a user's JSON may. */
-    json_t *j = json_loadb(v[0].data, v[0].len, 0, NULL);
-    if (j == NULL) {
-        return dr_fail(err, DR_INPUT, "the server's answer to EXPLAIN is not JSON");
-    }
-    read_plan(json_object_get(json_array_get(j, 0), "Plan"), &f);
+    DR_AUTO(json) json_t *plan = NULL;
+    DR_TRY(parse_plan(v, &plan, err));
+    read_plan(plan, &f);
     const char *name = r->walk->index == NULL ? NULL : r->walk->index->shown.name;
     /* A partitioned table is walked by the indexes of its partitions, which have other names. */
     bool is_key = f.index != NULL && name != NULL &&
@@ -198,7 +215,6 @@ static enum dr_code take_plan(void *arg, const struct dr_value *v, uint32_t coun
     (void)snprintf(r->out->plan, sizeof r->out->plan, "%s%s%s%s", f.scan == NULL ? "?" : f.scan,
                    f.index == NULL ? "" : " on ", f.index == NULL ? "" : f.index,
                    f.has_sort ? ", then a sort" : "");
-    json_decref(j);
     return DR_OK;
 }
 
@@ -223,8 +239,8 @@ static enum dr_code take_unforced(void *arg, const struct dr_value *v, uint32_t 
 {
     const struct join *j = arg;
     uint32_t all = 0, whole = 0;
-    DR_AUTO(json) json_t *answer = json_loadb(v[0].data, v[0].len, 0, NULL);
-    const json_t *plan = json_object_get(json_array_get(answer, 0), "Plan");
+    DR_AUTO(json) json_t *plan = NULL;
+    DR_TRY(parse_plan(v, &plan, err));
     count_scans(plan, j->table, 4 * cost_of(plan), &all, &whole);
     *j->out = all > 0 && whole == 0 ? dr_json_get_integer(plan, "Plan Rows") : *j->out;
     return DR_OK;
@@ -257,19 +273,19 @@ static enum dr_code ask_postgres_forced(struct sql_store *s, const struct sql_st
     return rc;
 }
 
+/* At most the rows of such a slice are read and sorted, whatever step a plan begins with. */
+static bool names_keys(const struct sql_store_walk *w)
+{
+    return w->spec.is_slice && w->index != NULL && w->index->is_strict;
+}
+
 /* The planner prefers to scan a small table, so ask how it would read a large one. */
 static enum dr_code explain_postgres(struct sql_store *s, const struct sql_store_walk *w,
                                      const struct dr_value *at, struct sql_store_explained *out,
                                      struct dr_err *err)
 {
     DR_TRY(ask_postgres(s, w, at, out, err));
-    bool is_small = w->table->rows_estimate < SMALL_TABLE_ROWS;
-    if (out->uses_index || !is_small) {
-        return DR_OK;
-    }
-    if (w->spec.is_slice && w->index != NULL && w->index->is_strict) { /* it can only be this way */
-        out->uses_index = true;
-        dr_copy_text(out->plan, sizeof out->plan, "look-up of the fixed keys");
+    if (out->uses_index || w->table->rows_estimate >= SMALL_TABLE_ROWS || names_keys(w)) {
         return DR_OK;
     }
     struct sql_store_explained large = {0};
@@ -291,6 +307,9 @@ enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk 
         s->is_pg ? explain_postgres(s, w, at, out, err) : explain_mariadb(s, w, at, out, err);
     if (rc != DR_OK) {
         dr_wrap(err, "the plan of the statement");
+    } else if (!out->uses_index && names_keys(w)) {
+        out->uses_index = true;
+        dr_copy_text(out->plan, sizeof out->plan, "look-up of the fixed keys");
     }
     return rc;
 }

@@ -474,9 +474,15 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     }
     const struct sql_store_index *finding = other.serving != NULL ? other.serving : other.listing;
     DR_TRY(count_rows(s, f, is_shorter ? w->index : finding, c, err));
-    if (is_shorter && c->chunk[0].is_rows_known && c->rows_matched <= UNFORCED_ROWS_MAX &&
-        !dr_sql_is_many(c->rows_matched, c->rows_total)) {
-        return list_by(f, NULL, err);
+    if (is_shorter && c->chunk[0].is_rows_known) {
+        if (c->rows_matched <= UNFORCED_ROWS_MAX &&
+            !dr_sql_is_many(c->rows_matched, c->rows_total)) {
+            return list_by(f, NULL, err);
+        }
+        if (finding == NULL) { /* it is a scan after all, whose consent needs an exact total */
+            c->is_total_estimated = false;
+            DR_TRY(count_rows(s, f, NULL, c, err));
+        }
     }
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
