@@ -252,6 +252,35 @@ def ten_times_the_rows_cost_about_ten_times_the_reads(db):
     must(all(large <= 20 * few for few, large in reads.values()), reads)
 
 
+@case("mariadb", "postgres", long=SERVERS)
+def a_night_ranks_only_the_parents_that_have_old_rows(db):
+    """Of the 60 old rows, 20 are all that their parents have."""
+    now = int(time.time()) - 1800
+    for per, left in (("a",), 59960), ((), 59940):
+        create(db, "nightly", "n int PRIMARY KEY, a int, at bigint",
+               f"n, CASE WHEN n <= 20 THEN 90000 + n % 5 WHEN n <= 72 THEN 0 ELSE n / 12 END, "
+               f"{now} - 3600 * (60000 - n)", 60000, ", ".join((*per, "at")))
+        db.sql(f"CREATE INDEX nightly_at ON nightly (at); ANALYZE {'TABLE' * (db.kind in INNODB)} nightly;")
+        options = *newest(4, per), "--older-than", "59940h", "--field", "at"
+        plan = json.JSONDecoder().raw_decode(purge(db, "nightly", *options, "--dry-run", "--json"))[0]
+        same(plan["parts"][0].get("warning"), None)
+        oldest = time.gmtime(now - 3600 * (60000 - (21 if per else 1)))
+        same(plan["oldest_overdue"][:19], time.strftime("%Y-%m-%dT%H:%M:%S", oldest))
+        for night in "first", "second":
+            reads = reads_of_purge(db, "nightly", *options)
+            must(db.number("SELECT count(*) FROM nightly") == left and reads < 15000, (per, night, reads))
+
+
+@case("postgres")
+def a_subquery_that_selects_more_than_expected_is_counted_against_the_whole_table(db):
+    """By the statistics, the subquery finds one tenant."""
+    create(db, "guessed", "id int PRIMARY KEY, tenant int", "n, n % 1000", 100000, "tenant")
+    db.sql("CREATE TABLE few (tenant int PRIMARY KEY) WITH (autovacuum_enabled = off); INSERT INTO few VALUES (0);"
+           "ANALYZE few; INSERT INTO few SELECT generate_series(1, 149);")
+    said = purge(db, "guessed", "--where", "tenant IN (SELECT tenant FROM few)", "--dry-run")
+    must("15,000" in said and "100,000" in said and "about" not in said, said)
+
+
 def draw_ranking(db, seed):
     """Ties and NULLs everywhere. Returns the count, the parent's columns and the key."""
     draw = random.Random(f"{db.kind} {seed}")

@@ -74,6 +74,7 @@ struct writing {
     const struct dr_sql_age *x;
     struct dr_sql_table *table;
     const struct dr_sql_column *column;
+    const struct dr_sql_column *tenant; /* NULL unless tenants have ages of their own */
     const struct dialect *dialect;
     struct dr_str sql;
 };
@@ -83,7 +84,10 @@ static enum dr_code begin(struct dr_sqldb *db, const struct dr_sql_age *x, struc
 {
     *w = (struct writing){.x = x, .dialect = &dialects[dr_sqldb_info(db)->dialect]};
     DR_TRY(dr_sql_table_describe(db, x->schema, x->table, &w->table, err));
-    return selection_find_column(w->table, "older_than", x->age->column, &w->column, err);
+    DR_TRY(selection_find_column(w->table, "older_than", x->age->column, &w->column, err));
+    return x->age->group_count == 0 ? DR_OK
+                                    : selection_find_column(w->table, "older_than.tenant",
+                                                            x->age->tenant, &w->tenant, err);
 }
 
 static enum dr_code end(struct writing *w, enum dr_code rc)
@@ -313,8 +317,8 @@ static enum dr_code add_tenants(struct writing *w, const struct dr_age_group *gr
                                 struct dr_err *err)
 {
     const char *tenant = w->x->age->tenant;
-    struct selection_list l = {.table = w->table, .arena = w->x->arena, .parts = 1};
-    DR_TRY(selection_find_column(w->table, "older_than.tenant", tenant, &l.column[0], err));
+    struct selection_list l = {
+        .table = w->table, .arena = w->x->arena, .column = {w->tenant}, .parts = 1};
     enum dr_code rc = DR_OK;
     dr_str_addf(&w->sql, "%s IN (", l.column[0]->quoted);
     for (size_t i = 0; rc == DR_OK && i < group->count; i++) {
@@ -363,10 +367,8 @@ static bool goes_sooner(const struct dr_age *age, const struct dr_age_group *gro
 static enum dr_code add_sooner(struct writing *w, struct dr_err *err)
 {
     const struct dr_age *age = w->x->age;
-    const struct dr_sql_column *tenant = NULL;
-    DR_TRY(selection_find_column(w->table, "older_than.tenant", age->tenant, &tenant, err));
-    if (!age->span.is_forever &&
-        !(selection_leads_index(w->table, tenant) && selection_leads_index(w->table, w->column))) {
+    if (!age->span.is_forever && !(selection_leads_index(w->table, w->tenant) &&
+                                   selection_leads_index(w->table, w->column))) {
         return DR_OK;
     }
     const char *before = "(";
@@ -474,10 +476,9 @@ static enum dr_code settle(struct dr_sqldb *db, struct dr_sql_age *x, struct wri
     DR_TRY(choose_type(w, x, err));
     x->age->reading = describe(w);
     DR_TRY(add_condition(w, err));
-    if (x->age->group_count > 0) {
-        const struct dr_sql_column *tenant = NULL;
-        DR_TRY(selection_find_column(w->table, "older_than.tenant", x->age->tenant, &tenant, err));
-        DR_TRY(dr_sql_warn_of_spellings(db, w->table, tenant, x->arena, &x->tenant_warning, err));
+    if (w->tenant != NULL) {
+        DR_TRY(
+            dr_sql_warn_of_spellings(db, w->table, w->tenant, x->arena, &x->tenant_warning, err));
     }
     if (w->sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
         return dr_fail(err, DR_INPUT,

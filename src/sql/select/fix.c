@@ -440,19 +440,14 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 static enum dr_code rank(struct fixing *x, struct dr_err *err)
 {
     const struct dr_sql_selection *s = x->selection;
-    DR_AUTO(str) struct dr_str ranked = {0};
     x->ranking = (struct selection_ranking){.table = x->table,
                                             .among = s->among,
+                                            .is_narrowed = s->is_few && x->verdict.why == NULL,
                                             .kept = s->newest->count,
                                             .is_mysql = x->table->dialect == DR_SQL_MARIADB &&
                                                         dr_sqldb_info(x->db)->is_mysql};
-    DR_TRY(selection_ranking_find(s, &x->ranking, err));
-
-    dr_str_addf(&ranked, "(%s) AND ", s->where);
-    selection_add_ranked(&x->ranking, &ranked);
-    x->fixed->chosen = dr_arena_strdup(x->arena, dr_str_text(&ranked));
     x->verdict.why = "the newest rows are kept";
-    return DR_OK;
+    return selection_ranking_find(s, &x->ranking, err);
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)
@@ -499,8 +494,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
                        .fixed = out,
                        .scratch = dr_arena_create(BLOCK_BYTES),
                        .is_last_new = true};
-    const bool is_chosen = s->list == NULL && s->where != NULL;
-    *out = (struct dr_sql_fixed){.chosen = is_chosen ? dr_arena_strdup(a, s->where) : NULL};
+    *out = (struct dr_sql_fixed){0};
     enum dr_code rc = judge(&x, err);
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);

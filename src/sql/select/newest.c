@@ -75,59 +75,14 @@ static void add_source(const struct selection_ranking *r, struct dr_str *out)
     dr_str_add(out, ") drover_newer WHERE ");
 }
 
-/* A table of the parts and the rank, and the condition on the rank. `more` are further columns. */
-static void add_ranks(const struct selection_ranking *r, const char *more, struct dr_str *out)
+/* Restricts the rows to those of the parents that have a row which is due. */
+static void add_due_parents(const struct selection_ranking *r, const char *due, struct dr_str *out)
 {
-    dr_str_add(out, " FROM ");
-    add_columns(r, out);
-    dr_str_addf(out, "%s, row_number() OVER (%s", more, r->by > 0 ? "PARTITION BY " : "");
+    dr_str_add(out, " AND (");
     add_parts(r, 0, r->by, "", out);
-    dr_str_add(out, " ORDER BY ");
-    add_parts(r, r->by, r->count, " DESC", out);
-    dr_str_add(out, ") AS drover_rank");
-    add_source(r, out);
-    dr_str_addf(out, "drover_rank > %" PRIu64, r->kept);
-}
-
-/* "(parts) IN (SELECT their aliases", from part `from` on. When MySQL 8.4 looks a row up in a
- * derived table, it forgets the subquery's WHERE, so there that goes into a table of its own. */
-static void open_in(const struct selection_ranking *r, uint32_t from, struct dr_str *out)
-{
-    dr_str_addc(out, '(');
-    add_parts(r, from, r->count, "", out);
-    dr_str_add(out, r->is_mysql ? ") IN (SELECT * FROM (SELECT " : ") IN (SELECT ");
-    add_aliases("", from, r->count, out);
-}
-
-static void close_in(const struct selection_ranking *r, struct dr_str *out)
-{
-    if (r->is_mysql) {
-        dr_str_addf(out, " LIMIT %" PRId64 ") drover_in", INT64_MAX);
-    }
-    dr_str_addc(out, ')');
-}
-
-void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out)
-{
-    open_in(r, r->by + 1, out);
-    add_ranks(r, "", out);
-    close_in(r, out);
-}
-
-void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
-                                const char *names, const char *due, struct dr_str *out)
-{
-    struct selection_ranking sent = *r;
-    DR_AUTO(str) struct dr_str among = {0};
-    DR_AUTO(free) char *more = dr_asprintf(", %s, (%s) IS TRUE AS drover_due", reads, due);
-    dr_sql_add_where(&among, r->among);
-    sent.among = among.data;
-    dr_str_addf(out, "SELECT %s", names);
-    add_ranks(&sent, more, out);
-    dr_str_add(out, " AND drover_due ORDER BY ");
-    add_aliases("", 0, r->by, out);
-    dr_str_add(out, r->by > 0 ? ", " : "");
-    add_aliases("", r->by + 1, r->count, out);
+    dr_str_add(out, ") IN (SELECT ");
+    add_parts(r, 0, r->by, "", out);
+    dr_str_addf(out, " FROM %s WHERE %s)", r->table->quoted, due);
 }
 
 /* One column of a parent's cutoff; NULL if it has too few rows. The parent is that of the row in
@@ -206,8 +161,12 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
         add_comparison(r, out);
         return;
     }
-    dr_str_addc(out, '(');
-    open_in(r, 0, out);
+    dr_str_add(out, "((");
+    add_parts(r, 0, r->count, "", out);
+    /* When MySQL 8.4 looks a row up in a derived table, it forgets the subquery's WHERE, so there
+     * that goes into a table of its own. */
+    dr_str_add(out, r->is_mysql ? ") IN (SELECT * FROM (SELECT " : ") IN (SELECT ");
+    add_aliases("", 0, r->count, out);
     dr_str_add(out, " FROM (SELECT ");
     add_aliases("", 0, r->count, out);
     for (uint32_t i = r->by; i < r->count; i++) {
@@ -225,6 +184,41 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
     dr_str_add(out, ") < (");
     add_aliases("kept_", r->by + 1, r->count, out);
     dr_str_addc(out, ')');
-    close_in(r, out);
-    dr_str_add(out, ") IS TRUE");
+    if (r->is_mysql) {
+        dr_str_addf(out, " LIMIT %" PRId64 ") drover_in", INT64_MAX);
+    }
+    dr_str_add(out, ")) IS TRUE");
+}
+
+/* Without parents there is one cutoff, and nothing to rank. */
+void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
+                                const char *names, const char *due, struct dr_str *out)
+{
+    struct selection_ranking sent = *r;
+    DR_AUTO(str) struct dr_str among = {0};
+    dr_sql_add_where(&among, r->among);
+    if (r->by > 0 && r->is_narrowed) {
+        add_due_parents(r, due, &among);
+    }
+    sent.among = among.data;
+    if (r->by == 0) {
+        dr_str_addf(out, "SELECT %s FROM %s WHERE %s AND ", reads, r->table->quoted, due);
+        add_comparison(&sent, out);
+        dr_str_add(out, " ORDER BY ");
+        add_parts(r, 1, r->count, "", out);
+        return;
+    }
+    dr_str_addf(out, "SELECT %s FROM ", names);
+    add_columns(r, out);
+    dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (PARTITION BY ", reads,
+                due);
+    add_parts(r, 0, r->by, "", out);
+    dr_str_add(out, " ORDER BY ");
+    add_parts(r, r->by, r->count, " DESC", out);
+    dr_str_add(out, ") AS drover_rank");
+    add_source(&sent, out);
+    dr_str_addf(out, "drover_rank > %" PRIu64 " AND drover_due ORDER BY ", r->kept);
+    add_aliases("", 0, r->by, out);
+    dr_str_add(out, ", ");
+    add_aliases("", r->by + 1, r->count, out);
 }

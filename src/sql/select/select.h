@@ -90,6 +90,7 @@ struct dr_sql_selection {
     /* NULL, or the rows to keep of those that `among` selects. It needs `where`, and no list. */
     const struct dr_newest *newest;
     const char *among;
+    bool is_few; /* `where` adds an age to `among`, and selects a small share of the table */
     /* What else the purge changes. Names are bare, and each may be NULL. */
     const json_t *other_tables;
     const json_t *reset_columns; /* [TABLE, COLUMN] for each ON DELETE SET NULL or SET DEFAULT */
@@ -107,7 +108,6 @@ struct dr_sql_selection {
 /* All texts live in the arena. */
 struct dr_sql_fixed {
     const char *why;          /* the keys were fixed; NULL: they need not be, and nothing was */
-    const char *chosen;       /* the expression that gave them; NULL with a list */
     uint64_t rows;            /* that the slices select */
     enum dr_extent extent;    /* of those rows in the table, if it was asked for */
     uint64_t listed;          /* different keys in the list */

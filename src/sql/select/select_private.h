@@ -48,6 +48,7 @@ enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_M
 struct selection_ranking {
     const struct dr_sql_table *table;
     const char *among;
+    bool is_narrowed; /* the plan ranks only the parents that have a row which is due */
     uint64_t kept;
     bool is_mysql;
     const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];
@@ -55,10 +56,9 @@ struct selection_ranking {
 };
 enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
                                     struct dr_err *err);
-/* Appends what the plan asks of a row. */
-void selection_add_ranked(const struct selection_ranking *r, struct dr_str *out);
-/* The same as a query for `reads`, whose aliases are `names`, of the rows that also meet `due`. A
- * parent's rows come together. `due` and the result are in the form of dr_sql_add_where. */
+/* Appends the plan's query for `reads`, whose aliases are `names`, of the rows that are not kept
+ * and meet `due`. A parent's rows come together. `due` and the result are in the form of
+ * dr_sql_add_where. */
 void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
                                 const char *names, const char *due, struct dr_str *out);
 /* Appends what each batch asks again of the rows that the condition `keys` names. */

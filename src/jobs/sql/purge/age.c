@@ -12,6 +12,8 @@
 #include "sql/select/purge_spec.h"
 #include "store/sharded.h"
 
+enum { BLOCK_BYTES = 1024 };
+
 enum dr_code dr_sql_purge_read_age(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
@@ -92,20 +94,32 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
                                     : DR_OK;
 }
 
+static enum dr_code find_oldest(const struct dr_request *r, const char *where, struct dr_err *err)
+{
+    const char *zone = dr_json_get_text(json_object_get(r->json, "moment"), "timezone");
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);
+    struct dr_purge_spec due = {.where = where, .unmasked = dr_json_get_text(r->json, "unmasked")};
+    dr_purge_spec_narrow(&due, a);
+    const struct visit v = {
+        .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
+    return where == NULL ? DR_OK : visit_all(&v, err);
+}
+
 enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct dr_survey *s,
                                       struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    const json_t *moment = json_object_get(r->json, "moment");
-    const char *zone = dr_json_get_text(moment, "timezone");
-    struct dr_purge_spec due = {.where = p->fixed.why != NULL ? p->fixed.chosen
-                                                              : dr_json_get_text(moment, "where"),
-                                .unmasked = dr_json_get_text(r->json, "unmasked")};
-    dr_purge_spec_narrow(&due, r->arena);
-    const struct visit v = {
-        .request = r, .where = due.where, .zone = zone == NULL ? NULL : dr_purge_zone(zone)};
-    return p->age.condition == NULL || v.where == NULL || s->collection_count == 0 ||
-                   s->collection->rows_matched == 0
-               ? DR_OK
-               : visit_all(&v, err);
+    if (p->age.condition == NULL || p->is_listed || s->collection_count == 0 ||
+        s->collection->rows_matched == 0) {
+        return DR_OK;
+    }
+    if (p->fixed.why == NULL) {
+        return find_oldest(r, dr_json_get_text(json_object_get(r->json, "moment"), "where"), err);
+    }
+    for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
+        DR_AUTO(free) char *slice = NULL;
+        DR_TRY(dr_spool_read(r->slices, n, &slice, err));
+        DR_TRY(find_oldest(r, slice, err));
+    }
+    return DR_OK;
 }

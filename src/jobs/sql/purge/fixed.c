@@ -14,6 +14,7 @@
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqlclock.h"
+#include "sql/text/sqltext.h"
 #include "store/legal_hold.h"
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
@@ -97,6 +98,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->where = p->where == NULL && r->age == NULL ? NULL : dr_json_get_text(moment, "where");
     s->newest = r->age != NULL && r->age->newest.count > 0 ? &r->age->newest : NULL;
     s->among = dr_json_get_text(moment, "written_where");
+    s->is_few = s->newest != NULL && r->age->has_limit && c->selected == DR_EXTENT_COUNTED &&
+                !dr_sql_is_many(c->rows_matched, c->rows_total);
     s->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
     s->list = p->list;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
