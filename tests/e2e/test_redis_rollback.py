@@ -98,7 +98,7 @@ def a_full_server_loses_no_key_and_the_rest_comes_later(site):
         server("CONFIG", "SET", "maxmemory", 0)
 
 
-@case(REDIS)
+@case(REDIS, VALKEY)
 def room_is_found_without_info_and_evictions_end_a_blind_rollback(site):
     server = site.server("maxmemory-policy allkeys-random")
     server("ACL", "SETUSER", "drover", "on", ">secret", "~*", "+@all", "-info")
@@ -159,7 +159,7 @@ def small_keys_of_every_type_come_back_equal_or_are_listed(site):
     assert site.rollback() == (7, 0, 0) and server.contents() == before
 
 
-@case(VALKEY)
+@case(VALKEY, long=[VALKEY])
 def a_payload_of_a_newer_server_is_a_misfit(site):
     new = site.server()
     site.program = "redis-server"
@@ -231,7 +231,7 @@ def a_big_string_among_counters_is_not_read_whole(site):
     assert server.contents() == before
 
 
-@case(VALKEY)
+@case(VALKEY, long=[VALKEY])
 def the_fields_of_a_big_hash_keep_their_expiries(site):
     server = site.server()
     server.many(("HSET", key("hash"), i, noise(100, i)) for i in range(4000))
@@ -241,11 +241,9 @@ def the_fields_of_a_big_hash_keep_their_expiries(site):
     assert server("HPEXPIRETIME", key("hash"), "FIELDS", 3, 5, 6, 3000) == [FAR_MS, -1, FAR_MS]
 
 
-@case(VALKEY)
+@case(VALKEY, long=[VALKEY])
 def fields_that_have_expired_since_are_not_a_conflict(site):
     server = site.server()
-    if server("COMMAND", "INFO", "HPEXPIRE") == [None]:
-        return
     sizes = 3, 4, 600, 1500, 3000, 9000
     for size in sizes:
         server.many(("HSET", key(size), i, noise(100, i)) for i in range(size))

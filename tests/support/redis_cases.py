@@ -9,10 +9,10 @@ REDIS, VALKEY = "redis", "valkey"
 cases = {}
 
 
-def case(*kinds):
-    """Runs on these kinds of server, and with --long on both."""
+def case(*kinds, long=(REDIS, VALKEY)):
+    """Runs on these kinds of server, and with --long on those of `long`."""
     def register(function):
-        cases.update({f"{kind} {function.__name__}": function for kind in ((REDIS, VALKEY) if IS_LONG else kinds)})
+        cases.update({f"{kind} {function.__name__}": function for kind in (long if IS_LONG else kinds)})
         return function
     return register
 

@@ -130,6 +130,7 @@ struct redis_room {
     dr_mono_ms read_at;
     dr_mono_ms short_until; /* room was short a moment ago, so waiting again is pointless */
     uint32_t suspicion;     /* grows when writing does not add to the number of keys */
+    int64_t written_keys;   /* DBSIZE after the last such write */
 };
 
 struct redis_node {

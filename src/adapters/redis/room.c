@@ -183,7 +183,11 @@ void redis_room_note_sizes(struct redis_node *n, const redisReply *before, const
     if (before->type != REDIS_REPLY_INTEGER || after->type != REDIS_REPLY_INTEGER) {
         return;
     }
-    if (after->integer - before->integer < (long long)added) {
+    /* Valkey parses a whole pipeline first, so it evicts before the first DBSIZE. Other clients
+     * have more time to delete keys then, and a few prove nothing. */
+    const bool has_shrunk = n->room.written_keys - before->integer >= CAREFUL_KEYS / 4;
+    n->room.written_keys = after->integer;
+    if (has_shrunk || after->integer - before->integer < (long long)added) {
         n->room.suspicion += SUSPICION_STEP;
     } else if (n->room.suspicion > 0) {
         n->room.suspicion--;
