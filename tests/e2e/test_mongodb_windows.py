@@ -102,7 +102,8 @@ def estimates(cluster, drover):
         return purge(cluster, drover, "large", terms, allow_scan=True, **keys)
     half = {"free": {"lt": LARGE // 2}}
     plan = drover.json(*job(half), "--dry-run")
-    assert not plan["estimate_known"] and 0.4 < plan["estimated"] / LARGE < 0.6, plan
+    # WiredTiger samples pages, not documents, so a field that follows the order of insertion can be far off.
+    assert not plan["estimate_known"] and 0.3 < plan["estimated"] / LARGE < 0.7, plan
     assert "about" in drover.run(*job(half), "--dry-run").stdout
     drover.run(*job(half, max_items=1000), exit_code=3)
     assert "whole_collection" in drover.run(*job({"free": {"ge": 0}}), exit_code=3).stderr
