@@ -207,6 +207,7 @@ struct dr_budget {
     bool is_sample;   /* with values, but nothing will be erased */
     bool may_exceed;  /* no max_items is set: a take may also erase items written into its span */
     bool is_unbraked; /* the next batch will follow at once, so it may be begun early */
+    bool is_last;     /* by the plan's count, which may be wrong */
     uint64_t looked_max; /* about as many candidates at most; 0: no limit */
 };
 
@@ -319,7 +320,6 @@ struct dr_table_size {
 struct dr_take {
     const struct dr_budget *budget;
     const struct dr_cursor *from;
-    bool is_last; /* by the plan's count, which may be wrong */
     /* Called with the batch filled. Nothing is erased unless it returns DR_OK. */
     enum dr_code (*before_commit)(void *arg, struct dr_err *err);
     /* Optional. A store may call it when the batch is final and only has to be changed. From then

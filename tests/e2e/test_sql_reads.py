@@ -75,13 +75,28 @@ def a_small_purge_needs_no_statistics(db):
 
 
 @case("mariadb", long=INNODB)
-def a_walk_along_the_key_reads_the_rest_of_the_table_once(db):
-    reads = []
-    for rows in 30000, 90000:
-        create(db, "walked", "id int PRIMARY KEY, at int, note varchar(9)", "n, n, 'x'", rows, "at")
-        reads.append(reads_of_purge(db, "walked", "--where", "at <= 25000", "--where-timezone", "UTC"))
-        same(db.number("SELECT count(*) FROM walked"), rows - 25000)
-    same(round((reads[1] - reads[0]) / 60000), 1, f"passes over the rows that stay, by {reads}")
+def a_walk_along_the_key_does_not_read_the_rows_that_stay(db):
+    """A few old rows lie far behind the others. The plan may read the table to look for oversize values."""
+    for note, passes in ("varchar(9)", 0), ("longtext", 1):
+        reads = []
+        for rows in 30000, 90000:
+            create(db, "walked", f"id int PRIMARY KEY, at int, note {note}",
+                   f"n, CASE WHEN n IN (27000, {rows}) THEN 7 ELSE n END, 'x'", rows, "at")
+            reads.append(reads_of_purge(db, "walked", "--where", "at <= 25000", "--where-timezone", "UTC"))
+            same(db.number("SELECT count(*) FROM walked"), rows - 25002)
+        must(round((reads[1] - reads[0]) / 60000) <= passes, (note, reads))
+
+
+@case("mariadb", long=INNODB)
+def the_last_batch_is_right_whatever_became_of_the_plan(db):
+    for change, left in (("UPDATE planned SET at = 0 WHERE id > 5600", 3600),
+                         ("DROP INDEX planned_x ON planned", 4000),
+                         ("INSERT INTO planned VALUES (6001, 0)", 4001)):
+        create(db, "planned", "id int PRIMARY KEY, at int", "n, n", 6000, "at")
+        purge(db, "planned", "--where", "at <= 2000", "--batch-max", "300", fault="erase.after@2=kill", code=KILLED)
+        db.sql(change + ";")
+        db.drover("run", "1")
+        same(db.number("SELECT count(*) FROM planned"), left, change)
 
 
 @case("postgres", long=SERVERS)

@@ -3,7 +3,8 @@
  * was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs first and
  * the comparison decides between commit and rollback.
  *
- * A batch that was read in key order is named as one range, any other by a list of keys.
+ * A batch that was read in key order is named as one range, unless it is sparse. Any other is a
+ * list of keys.
  *
  * Locked rows are retried briefly, because their holder is often about to commit. */
 #include <inttypes.h>
@@ -15,6 +16,7 @@
 #include "base/fault.h"
 
 enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
+enum { SPAN_KEYS_PER_ROW = 8 }; /* passing over so many rows costs more than looking one up */
 
 static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err *err)
 {
@@ -110,10 +112,12 @@ static bool is_span(const struct sql_store_change *c)
     for (uint32_t k = 0; is_plain && !c->store->is_pg && k + 1 < t->key_count; k++) {
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
-    /* MySQL's DELETE would wait for other rows in the range, and deadlock with their writer. */
-    is_plain = is_plain && (!c->store->info->is_mysql ||
-                            (t->key_count == 1 && c->key[0].type == DR_V_INT &&
-                             (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i == count - 1));
+    /* A DELETE reads the other rows in the range too. MySQL's would wait for them, and deadlock
+     * with their writer. */
+    const bool is_integer = is_plain && t->key_count == 1 && c->key[0].type == DR_V_INT;
+    const uint64_t width = is_integer ? (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i : 0;
+    is_plain = is_plain && (c->store->info->is_mysql ? is_integer && width == count - 1
+                                                     : width / count < SPAN_KEYS_PER_ROW);
     /* MySQL cannot delete from a table that the condition reads. */
     return is_plain && (c->store->is_pg || !sql_store_has_subquery(&c->walk));
 }

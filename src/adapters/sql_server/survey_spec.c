@@ -379,6 +379,19 @@ static enum dr_code prefer_key(struct sql_store *s, const struct sql_store_walk 
     return q.rc;
 }
 
+/* In the repeated hour of autumn, an index on a local time finds other rows than the walk does. */
+static enum dr_code note_finding(const struct sql_store *s, struct facts *f,
+                                 const struct sql_store_index *x, struct dr_err *err)
+{
+    const struct dr_sql_script zoned = {.is_pg = s->is_pg, .zone = f->walk.spec.zone};
+    for (uint32_t i = 0; i < x->shown.field_count; i++) {
+        if (sql_store_is_shifted(&zoned, &f->walk.table->column[x->column[i]])) {
+            return DR_OK;
+        }
+    }
+    return dr_json_set(f->moment, "finding_index", json_string(x->shown.name), err);
+}
+
 /* Leaves the table's key for another index. The key's end still keeps later rows out. */
 static enum dr_code change_index(struct sql_store *s, struct facts *f,
                                  const struct sql_store_index *x, struct dr_err *err)
@@ -492,6 +505,9 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     f->serves = !is_key_best && other.serving != NULL;
     if (f->serves && other.serving != w->index) {
         DR_TRY(change_index(s, f, other.serving, err));
+    }
+    if (is_key_best && other.serving != NULL && other.serving != w->index) {
+        DR_TRY(note_finding(s, f, other.serving, err));
     }
     DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));

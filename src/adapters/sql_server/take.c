@@ -381,7 +381,8 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     enum dr_code rc = sql_store_walk_plan(s, r, c->arena, &c->walk, err);
     c->table = c->walk.table;
     /* Looking for the end of the last span would read the rest of the table in vain. */
-    const bool is_planned = rc == DR_OK && plan_take(&x) && (!take->is_last || is_bounded(&x));
+    const bool is_planned =
+        rc == DR_OK && plan_take(&x) && (!take->budget->is_last || is_bounded(&x));
     if (is_planned && c->has_values) {
         rc = sql_store_select_restorable(s, &c->walk, err);
     }

@@ -43,9 +43,12 @@ static enum dr_code count_selected(struct checking *k, const char *prefix, const
     struct dr_range scan = k->range;
     scan.access = DR_BY_SCAN;
     DR_TRY(sql_store_walk_plan(k->store, &scan, k->table.arena, &w, err));
+    sql_store_walk_sparse(&w);
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(k->store, &w, err);
-    dr_str_addf(&q.text, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE %s%s", w.table->from, prefix,
-                condition);
+    w.index = k->check->is_erased && !w.is_by_key ? w.index : NULL; /* it finds few rows now */
+    dr_str_add(&q.text, "SELECT count(*) FROM (SELECT 1");
+    sql_store_add_from(&q, &w);
+    dr_str_addf(&q.text, " WHERE %s%s", prefix, condition);
     sql_store_add_selection(&q, &w, &is_first);
     sql_store_add_unreferenced(&q, &w, &is_first);
     *out = dr_sql_number(&q, " LIMIT %" PRIu64 ") drover_found", rows_max);

@@ -54,6 +54,16 @@ void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_inde
     w->is_by_key = false;
 }
 
+void sql_store_walk_sparse(struct sql_store_walk *w)
+{
+    const struct sql_store_index *x = find_index(w->table, w->spec.finding_index);
+    if (x != NULL && w->is_by_key && w->spec.last.parts == w->table->key_count) {
+        w->spec.last_row = w->spec.last; /* no planner takes that for a range of the key */
+        w->spec.last.parts = 0;
+        sql_store_walk_listed(w, x);
+    }
+}
+
 static void follow_index(struct sql_store_walk *w, const struct sql_store_index *x)
 {
     const struct sql_store_table *t = w->table;
@@ -368,6 +378,7 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
     *out = 0;
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(sql_store_walk_plan(s, r, q.arena, &w, err));
+    sql_store_walk_sparse(&w);
     q.zone = w.spec.zone;
     dr_str_add(&q.text, "SELECT ");
     /* The parents of held rows are meant to stay. */
@@ -615,14 +626,18 @@ static enum dr_code prepare_scan(struct scan *c, const struct dr_cursor *from, s
 }
 
 /* A pass that follows a complete one usually finds nothing. Without columns and order the server
- * finds that out faster, and through any index. In a zone it must read as the walk does. */
+ * finds that out faster, and through any index. In a zone it must read as the walk does, and to see
+ * whether rows could be put back it would read the table. */
 static enum dr_code check_empty(struct scan *c, bool *is_empty_out, struct dr_err *err)
 {
+    struct sql_store_walk w = c->walk;
     bool is_first = true;
-    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
+    sql_store_walk_sparse(&w);
+    DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &w, err);
     dr_str_add(&q.text, "SELECT count(*)");
-    add_from(&q, c->walk.table, q.zone == NULL ? NULL : c->walk.index->shown.name);
-    sql_store_add_selection(&q, &c->walk, &is_first);
+    add_from(&q, w.table,
+             q.zone == NULL && (w.restorable == NULL || w.is_by_key) ? NULL : w.index->shown.name);
+    sql_store_add_selection(&q, &w, &is_first);
     *is_empty_out = dr_sql_send_number(&q) == 0;
     return q.rc;
 }
@@ -635,6 +650,9 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     if (c->place.count == 0 && c->walk.table->was_walked && c->walk.is_by_key &&
         !c->walk.checks_references && !c->walk.spec.is_slice) {
         DR_TRY(check_empty(c, &is_end, err));
+    }
+    if (c->budget->is_last) {
+        sql_store_walk_sparse(&c->walk);
     }
     struct dr_batch *b = c->batch;
     const struct dr_key_walk listed = {fill_list, read_listed, c, c->walk.ref_count, &c->at_text};

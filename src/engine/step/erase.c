@@ -176,6 +176,7 @@ static enum dr_code take_items(struct dr_step_run *run, const struct dr_budget *
     if (budget->with_values) { /* a take cannot stop at bytes_max; it could only give up */
         const uint64_t fit = run->item_bytes == 0 ? 0 : budget->bytes_max / run->item_bytes / 4 * 3;
         own.items_max = fit < own.items_max ? fit : own.items_max;
+        own.is_last = dr_relay_is_last(run, &own, 0);
     }
     struct dr_take take = {.budget = &own,
                            .from = &run->cursor,
@@ -257,6 +258,7 @@ static enum dr_code batch_erase(struct dr_step_run *run, const struct dr_budget 
     if (run->has_open_frame) {
         DR_TRY(dr_step_resolve_open_frames(run, err));
     }
+    own.is_last = dr_relay_is_last(run, &own, 0);
     bool is_taken = false;
     DR_TRY(dr_step_enter_slice(run, err));
     /* A take would hold its locks while the history table or the bucket is written. */

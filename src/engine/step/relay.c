@@ -148,9 +148,8 @@ static void finish(struct leg *l, enum dr_code verdict)
     l->is_connecting = false;
 }
 
-/* `pending`: items before the batch that are not counted yet. */
-static bool is_last_batch(const struct dr_step_run *run, const struct dr_budget *budget,
-                          uint64_t pending)
+bool dr_relay_is_last(const struct dr_step_run *run, const struct dr_budget *budget,
+                      uint64_t pending)
 {
     const uint64_t done = run->lease->mark.done + pending;
     return done <= run->lease->estimated && run->lease->estimated - done <= budget->items_max;
@@ -162,9 +161,9 @@ static bool start(struct leg *l, const struct dr_step_run *run, const struct dr_
     l->range = run->spec.range;
     l->range.spec = l->spec != NULL ? l->spec : l->range.spec;
     l->budget = *budget;
+    l->budget.is_last = dr_relay_is_last(run, budget, pending);
     l->take = (struct dr_take){.budget = &l->budget,
                                .from = &l->from,
-                               .is_last = is_last_batch(run, budget, pending),
                                .before_commit = await_turn,
                                .after_reading = note_read,
                                .arg = l,
@@ -292,7 +291,6 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
         finish(run->relay->next, DR_STOPPED);
         run->relay->next = NULL;
     }
-    take->is_last = is_last_batch(run, take->budget, 0);
     return dr_store_take(run->env->session.store, &run->spec.range, take, err);
 }
 

@@ -237,6 +237,9 @@ DR_MUST enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take
                                    struct dr_err *err);
 /* Call before the batch of run->take is archived. Begins the one that follows, if that pays. */
 void dr_relay_pass_on(struct dr_step_run *run);
+/* `pending`: items before the batch that are not counted yet. */
+bool dr_relay_is_last(const struct dr_step_run *run, const struct dr_budget *budget,
+                      uint64_t pending);
 void dr_relay_end(struct dr_step_run *run); /* rolls back what was begun */
 
 /* --- frames.c: the step's archive segment --- */

@@ -18,8 +18,9 @@ struct dr_purge_spec {
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
     uint32_t key_count;
     const char *key[DR_KEY_PARTS_MAX];
-    struct dr_bound last;     /* inclusive; parts 0: no bound */
-    const char *listed_index; /* finds the rows, but not in the key's order (key_list.h) */
+    struct dr_bound last;      /* inclusive; parts 0: no bound */
+    const char *finding_index; /* finds the rows faster than the key that is walked, or NULL */
+    const char *listed_index;  /* finds the rows, but not in the key's order (key_list.h) */
     bool allow_no_key;
     bool is_slice; /* `where` lists fixed keys, so it is costly to send */
     bool drops_partitions, drops_table;
