@@ -13,7 +13,7 @@ import shapes
 from bench_sql import BATCH, OPTIONS
 from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
 
-KINDS, ROWS = ("postgres", "mariadb", "mysql"), 500000
+KINDS, ROWS, SMALL_ROUNDS = ("postgres", "mariadb", "mysql"), 500000, 11
 # Title, whose speed, and as a multiple of whose. One DELETE, which archives nothing, shows what the server allows.
 RATIOS = (("of script", "drover", "script"), ("checked script", "checked", "script"),
           ("of pt-archiver", "drover", "pt-archiver"), ("one DELETE, of pt-archiver", "one DELETE", "pt-archiver"))
@@ -76,20 +76,25 @@ def contest(job: shapes.Job, args: argparse.Namespace) -> None:
     took = {name: statistics.median(found) for name, found in seconds.items()}
     ratios = "".join(f"{took[rival] / took[name]:{len(title) + 2}.2f}" if rival in took and name in took
                      else " " * (len(title) + 2) for title, name, rival in RATIOS)
-    print(f"{job.shape.name:26} {job.count:9} {took['script']:9.2f} {took['drover']:9.2f}{ratios} {max(peaks):4}",
+    print(f"{job.shape.name:26} {job.count:9} {took['script']:9.3f} {took['drover']:9.3f}{ratios} {max(peaks):4}",
           flush=True)
 
 
-def time_empty_night(db: Database, program: str, folder: str) -> None:
-    job = shapes.Job(db, shapes.Shape("nothing due", "uuid", "age", 0), 0, folder)
+def time_small_nights(db: Database, program: str, folder: str) -> None:
+    """What a job costs whatever its size. The contestants take the oldest rows in turn."""
     shapes.copy(db, "uuid")
     settle(db)
-    seconds = []
-    for _ in range(11):
-        begin = time.monotonic()
-        run(program, "--data", os.path.join(folder, "data"), *job.drover_words())
-        seconds.append(time.monotonic() - begin)
-    print(f"{job.shape.name:26} {0:9} {'':9} {statistics.median(seconds):9.3f}", flush=True)
+    for name, due in ("nothing due", 0), ("one row due", 1):
+        seconds: tuple[list[float], list[float]] = [], []
+        for turn in range(2 * SMALL_ROUNDS):
+            job = shapes.Job(db, shapes.Shape(name, "uuid", "age", 100), due * (turn + 1), folder)
+            begin = time.monotonic()
+            if turn % 2 == 0:
+                job.run_script()
+            else:
+                run(program, "--data", os.path.join(folder, "data"), *job.drover_words())
+            seconds[turn % 2].append(time.monotonic() - begin)
+        print(f"{name:26} {due:9}", *(f"{statistics.median(found):9.3f}" for found in seconds), flush=True)
 
 
 def measure(kind: str, args: argparse.Namespace) -> None:
@@ -103,7 +108,7 @@ def measure(kind: str, args: argparse.Namespace) -> None:
             shapes.fill(db, key, args.rows)
         print(f"{f'{kind}, {args.rows} rows':26} {'rows':>9} {'script, s':>9} {'drover, s':>9}"
               f"{''.join('  ' + title for title, _, _ in RATIOS)} {'MiB':>4}")
-        time_empty_night(db, args.drover, folder)
+        time_small_nights(db, args.drover, folder)
         for shape in shapes.SHAPES:
             if not args.shape or shape.name in args.shape:
                 contest(shapes.Job(db, shape, args.rows, folder), args)
