@@ -286,6 +286,15 @@ def a_night_ranks_only_the_parents_that_have_old_rows(db):
             must(db.number("SELECT count(*) FROM nightly") == left and reads < 15000, (per, night, reads))
 
 
+@case("mariadb", long=INNODB)
+def the_newest_by_an_enum_are_kept_although_they_are_old(db):
+    create(db, "graded", "n int PRIMARY KEY, grade enum('low', 'medium', 'high'), at bigint",
+           "n, CASE n WHEN 1 THEN 'high' WHEN 2 THEN 'medium' ELSE 'low' END,"
+           f" CASE WHEN n <= 5 THEN 1600000000 ELSE {int(time.time())} END", 200, "grade")
+    purge(db, "graded", "--keep-newest", "2", "--newest-by", "grade", "--older-than", "1d", "--field", "at")
+    same(db.rows("graded", "n <= 5", columns="n"), ["1", "2"])
+
+
 @case("postgres")
 def a_subquery_that_selects_more_than_expected_is_counted_against_the_whole_table(db):
     """By the statistics, the subquery finds one tenant."""

@@ -131,6 +131,7 @@ struct redis_room {
     dr_mono_ms short_until; /* room was short a moment ago, so waiting again is pointless */
     uint32_t suspicion;     /* grows when writing does not add to the number of keys */
     int64_t written_keys;   /* DBSIZE after the last such write */
+    dr_mono_ms written_at;
 };
 
 struct redis_node {

@@ -19,6 +19,7 @@ enum {
     CAREFUL_KEYS = 32,
     WAIT_MS = 1000,
     POLL_MS = 100,
+    GAP_MS_MAX = 25,  /* between two writes whose sizes are compared */
     MEMORY_MS = 3000, /* how long a shortage or a reading is remembered */
     /* One miss may be another client's deletion. Two within eight writes are taken for evictions.
      */
@@ -185,7 +186,9 @@ void redis_room_note_sizes(struct redis_node *n, const redisReply *before, const
     }
     /* Valkey parses a whole pipeline first, so it evicts before the first DBSIZE. Other clients
      * have more time to delete keys then, and a few prove nothing. */
-    const bool has_shrunk = n->room.written_keys - before->integer >= CAREFUL_KEYS / 4;
+    const bool has_shrunk = dr_mono_now() - n->room.written_at <= GAP_MS_MAX &&
+                            n->room.written_keys - before->integer >= CAREFUL_KEYS / 4;
+    n->room.written_at = dr_mono_now();
     n->room.written_keys = after->integer;
     if (has_shrunk || after->integer - before->integer < (long long)added) {
         n->room.suspicion += SUSPICION_STEP;

@@ -104,7 +104,8 @@ static enum dr_code write_extra(struct sharded_store *s, const struct sum *sum,
     struct sharded_copy copy;
     json_t *moment = json_object_get(sum->extra, "moment");
     DR_TRY(sharded_open(s, sum->model_shard, 0, NULL, &copy, err));
-    if (*dr_json_get_string(moment, "listed_index") != '\0') { /* names differ between shards */
+    (void)json_object_del(moment, "finding_index"); /* names differ between shards */
+    if (*dr_json_get_string(moment, "listed_index") != '\0') {
         (void)json_object_del(moment, "listed_index");
     }
     int bad = set_bound(sum->extra, "last_key", sum->last_key);

@@ -258,8 +258,8 @@ enum dr_code sql_store_walk_by_spec(struct sql_store_walk *w, struct dr_err *err
 /* Lists the rows that this index finds. NULL leaves the choice to the server. */
 void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_index *x);
 /* For a statement that expects few rows: if another index finds them, keeps a walk along the key
- * from reading the rest of the table. */
-void sql_store_walk_sparse(struct sql_store_walk *w);
+ * from reading the rest of the table. Returns whether it has changed the walk. */
+bool sql_store_walk_sparse(struct sql_store_walk *w);
 /* Adds " WHERE " or " AND ". */
 void sql_store_add_and(struct dr_sql_script *q, bool *is_first);
 /* Adds " WHERE ..." or " AND ...": filter, where and last key. */

@@ -493,7 +493,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
             return list_by(f, NULL, err);
         }
         if (finding == NULL) { /* it is a scan after all, whose consent needs an exact total */
-            c->is_total_estimated = false;
+            c->is_total_estimated = ((struct dr_chunk *)c->chunk)->is_rows_known = false;
             DR_TRY(count_rows(s, f, NULL, c, err));
         }
     }

@@ -54,14 +54,16 @@ void sql_store_walk_listed(struct sql_store_walk *w, const struct sql_store_inde
     w->is_by_key = false;
 }
 
-void sql_store_walk_sparse(struct sql_store_walk *w)
+bool sql_store_walk_sparse(struct sql_store_walk *w)
 {
     const struct sql_store_index *x = find_index(w->table, w->spec.finding_index);
-    if (x != NULL && w->is_by_key && w->spec.last.parts == w->table->key_count) {
-        w->spec.last_row = w->spec.last; /* no planner takes that for a range of the key */
-        w->spec.last.parts = 0;
-        sql_store_walk_listed(w, x);
+    if (x == NULL || !w->is_by_key || w->spec.last.parts != w->table->key_count) {
+        return false;
     }
+    w->spec.last_row = w->spec.last; /* no planner takes that for a range of the key */
+    w->spec.last.parts = 0;
+    sql_store_walk_listed(w, x);
+    return true;
 }
 
 static void follow_index(struct sql_store_walk *w, const struct sql_store_index *x)
@@ -378,7 +380,9 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
     *out = 0;
     DR_TRY(sql_store_find_node(r->node, err));
     DR_TRY(sql_store_walk_plan(s, r, q.arena, &w, err));
-    sql_store_walk_sparse(&w);
+    if (sql_store_walk_sparse(&w)) {
+        w.index = NULL; /* it may have been dropped since the table was described */
+    }
     q.zone = w.spec.zone;
     dr_str_add(&q.text, "SELECT ");
     /* The parents of held rows are meant to stay. */

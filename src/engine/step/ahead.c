@@ -112,6 +112,11 @@ static void *read_on(void *arg)
             a->from == a->upto ? run->env->batch : at(a, a->upto - 1)->batch;
         struct early_batch *e = at(a, a->upto);
         struct dr_err ignored = {0};
+        uint64_t pending = run->env->batch->count;
+        for (uint64_t i = a->from; i < a->upto; i++) {
+            pending += at(a, i)->batch->count;
+        }
+        a->budget.is_last = dr_relay_is_last(run, &a->budget, pending);
         if (!last->may_read_on || last->is_layered || last->is_end ||
             (e->batch == NULL && dr_batch_create(&e->batch, &ignored) != DR_OK) ||
             dr_store_scan(store, &run->spec.range, &a->budget, &last->after, e->batch, &ignored) !=

@@ -7,7 +7,20 @@
  * selected. */
 #include <inttypes.h>
 
+#include "base/words.h"
 #include "sql/select/select_private.h"
+
+/* MariaDB and MySQL sort some types by number, but compare them as texts or local times. */
+static bool compares_as_sorted(const struct dr_sql_selection *s, const struct selection_ranking *r)
+{
+    const char *odd = s->zone == NULL ? "enum set bit" : "enum set bit timestamp";
+    for (uint32_t i = 0; r->table->dialect == DR_SQL_MARIADB && i < r->count; i++) {
+        if (dr_is_listed(r->part[i]->base_type, odd)) {
+            return false;
+        }
+    }
+    return true;
+}
 
 enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
                                     struct dr_err *err)
@@ -34,6 +47,7 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
                        "primary key",
                        t->name);
     }
+    r->is_narrowed = r->is_narrowed && (r->by > 0 || compares_as_sorted(s, r));
     return is_indexed ? DR_OK
                       : dr_fail(err, DR_REFUSED,
                                 "%s: no index begins with %s, so the table would be read again for "
@@ -190,7 +204,6 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
     dr_str_add(out, ")) IS TRUE");
 }
 
-/* Without parents there is one cutoff, and nothing to rank. */
 void selection_add_ranked_query(const struct selection_ranking *r, const char *reads,
                                 const char *names, const char *due, struct dr_str *out)
 {
@@ -201,7 +214,7 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
         add_due_parents(r, due, &among);
     }
     sent.among = among.data;
-    if (r->by == 0) {
+    if (r->by == 0 && r->is_narrowed) { /* there is one cutoff, and nothing to rank */
         dr_str_addf(out, "SELECT %s FROM %s WHERE %s AND ", reads, r->table->quoted, due);
         add_comparison(&sent, out);
         dr_str_add(out, " ORDER BY ");
@@ -210,8 +223,8 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
     }
     dr_str_addf(out, "SELECT %s FROM ", names);
     add_columns(r, out);
-    dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (PARTITION BY ", reads,
-                due);
+    dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (%s", reads, due,
+                r->by > 0 ? "PARTITION BY " : "");
     add_parts(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
     add_parts(r, r->by, r->count, " DESC", out);
@@ -219,6 +232,6 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
     add_source(&sent, out);
     dr_str_addf(out, "drover_rank > %" PRIu64 " AND drover_due ORDER BY ", r->kept);
     add_aliases("", 0, r->by, out);
-    dr_str_add(out, ", ");
+    dr_str_add(out, r->by > 0 ? ", " : "");
     add_aliases("", r->by + 1, r->count, out);
 }

@@ -48,7 +48,7 @@ enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_M
 struct selection_ranking {
     const struct dr_sql_table *table;
     const char *among;
-    bool is_narrowed; /* the plan ranks only the parents that have a row which is due */
+    bool is_narrowed; /* the plan starts from the few rows that are due */
     uint64_t kept;
     bool is_mysql;
     const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];

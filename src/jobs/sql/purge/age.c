@@ -113,8 +113,11 @@ enum dr_code dr_sql_purge_find_oldest(const struct dr_request *r, const struct d
         s->collection->rows_matched == 0) {
         return DR_OK;
     }
-    if (p->fixed.why == NULL) {
-        return find_oldest(r, dr_json_get_text(json_object_get(r->json, "moment"), "where"), err);
+    if (r->age->newest.count ==
+        0) { /* otherwise only the slices leave out the rows that are kept */
+        const json_t *moment = json_object_get(r->json, "moment");
+        return find_oldest(
+            r, dr_json_get_text(moment, p->fixed.why == NULL ? "where" : "fixed_where"), err);
     }
     for (uint64_t n = 0; n < dr_spool_count(r->slices); n++) {
         DR_AUTO(free) char *slice = NULL;
