@@ -5,6 +5,7 @@ import json
 import re
 import signal
 
+import cases
 import shared
 import snapshot
 from lost_folder import lose
@@ -203,7 +204,7 @@ def check(new_drover, store, name, case):
         drover.json("steps", op)
         check_selection(drover, case, op)
         same_or_more("answer", answers(drover, case), expected.get("answers", {}))
-        if shared.servers.is_migrating:
+        if shared.servers.is_migrating and case.asks != cases.FORGET:  # that may have removed the operation
             before = progress(drover, op)
             shared.migrate(drover, store)
             same("migrated", progress(drover, op) | {"status": ""}, before | {"status": ""})  # "pausing" is over
