@@ -127,6 +127,20 @@ static void test_a_slow_link_does_not_keep_batches_at_one_item(void **state)
     assert_in_range(settle(&p, &t, 0, 0.2), 2450, 2550); /* the link is fast again */
 }
 
+static void test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny(void **state)
+{
+    (void)state;
+    struct dr_pace p = {0};
+    struct dr_tuning t = tuning_of(1, 10000, 500);
+    uint64_t done = 0;
+    for (int i = 0; i < 30; i++) { /* the batch that measures the overhead is a quick one */
+        const uint64_t n = dr_pace_items(&p, &t);
+        dr_pace_note(&p, &t, n, (n == 1 ? 5000 : 6000) + (double)n / 10, true);
+        done += i >= 10 ? n : 0;
+    }
+    assert_true(done > 20000);
+}
+
 static void test_slow_items_are_not_taken_for_a_slow_link(void **state)
 {
     (void)state;
@@ -507,6 +521,7 @@ int main(void)
         cmocka_unit_test(test_a_slow_link_does_not_keep_batches_at_one_item),
         cmocka_unit_test(test_slow_items_are_not_taken_for_a_slow_link),
         cmocka_unit_test(test_beside_clients_a_batch_works_for_milliseconds_and_rests),
+        cmocka_unit_test(test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny),
         cmocka_unit_test(test_a_slow_link_does_not_shrink_held_batches_to_nothing),
         cmocka_unit_test(test_held_batches_recover_when_the_link_becomes_slow),
         cmocka_unit_test(test_held_batches_of_slow_items_keep_the_target),

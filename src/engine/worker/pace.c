@@ -7,7 +7,8 @@
  * fourfold. So one odd measurement does little.
  *
  * If even one item misses the target, round trips take the time and small batches gain nothing. The
- * target then applies on top of that overhead, which a batch of one item measures now and then.
+ * target then applies on top of that overhead, which a batch of one item measures now and then. It
+ * is at least half of the overhead, whose noise would otherwise keep the batches tiny.
  *
  * Beside other clients a batch holds back: it works for a few milliseconds on top of the overhead,
  * and then rests. What they feel is the length of a burst, far more than the share of the time. */
@@ -130,7 +131,8 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
         p->batches_since_probe = 0;
     }
     const double work_ms = ms - p->overhead_ms;
-    double ratio = target_ms / (work_ms > 0.1 ? work_ms : 0.1);
+    const double wanted_ms = p->overhead_ms / 2 > target_ms ? p->overhead_ms / 2 : target_ms;
+    double ratio = wanted_ms / (work_ms > 0.1 ? work_ms : 0.1);
     if (was_probe || (!was_full && ratio > 1.0)) {
         return; /* a short batch was quick because it was short */
     }
