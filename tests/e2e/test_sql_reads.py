@@ -286,6 +286,16 @@ def a_night_ranks_only_the_parents_that_have_old_rows(db):
             must(db.number("SELECT count(*) FROM nightly") == left and reads < 15000, (per, night, reads))
 
 
+@case("mysql", long=SERVERS)
+def the_cutoff_of_a_parent_is_not_sought_among_all_rows(db):
+    now = int(time.time())
+    create(db, "shared", "n int PRIMARY KEY, a int, b int, at bigint",
+           f"n, n % 25, n % 16, {now} - 3600 * (40000 - n) - 1800", 40000, "at")
+    db.sql(f"CREATE INDEX shared_y ON shared (b, a, at); ANALYZE {'TABLE' * (db.kind in INNODB)} shared;")
+    reads = reads_of_purge(db, "shared", *newest(5, "ab"), "--older-than", "39600h", "--field", "at")
+    must(db.number("SELECT count(*) FROM shared") == 39600 and reads < 200000, reads)
+
+
 @case("mariadb", long=INNODB)
 def the_newest_by_an_enum_are_kept_although_they_are_old(db):
     create(db, "graded", "n int PRIMARY KEY, grade enum('low', 'medium', 'high'), at bigint",

@@ -22,6 +22,28 @@ static bool compares_as_sorted(const struct dr_sql_selection *s, const struct se
     return true;
 }
 
+/* Puts the parent's columns in the order of an index that continues with `by`, if there is one. */
+static void follow_index(struct selection_ranking *r, const struct dr_sql_index *x)
+{
+    const struct dr_sql_column *column = r->table->column;
+    if (x->part_count <= r->by || x->part[r->by].column != r->part[r->by] - column) {
+        return;
+    }
+    for (uint32_t i = 0; i < r->by; i++) {
+        uint32_t k = 0;
+        while (k < r->by && x->part[i].column != r->part[k] - column) {
+            k++;
+        }
+        if (k == r->by) {
+            return;
+        }
+    }
+    r->is_in_index = true;
+    for (uint32_t i = 0; i < r->by; i++) {
+        r->part[i] = &column[x->part[i].column];
+    }
+}
+
 enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
                                     struct dr_err *err)
 {
@@ -46,6 +68,9 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
                        "%s has no key, so \"keep_newest\" cannot tell its rows apart; add a "
                        "primary key",
                        t->name);
+    }
+    for (uint32_t i = 0; r->is_mysql && !r->is_in_index && i < t->index_count; i++) {
+        follow_index(r, &t->index[i]);
     }
     r->is_narrowed = r->is_narrowed && (r->by > 0 || compares_as_sorted(s, r));
     return is_indexed ? DR_OK
@@ -117,8 +142,10 @@ static void add_cutoff(const struct selection_ranking *r, uint32_t part, const c
         }
     }
     dr_str_add(out, "1 = 1 ORDER BY ");
-    for (uint32_t i = r->by; i < (part == r->by ? r->by + 1 : r->count); i++) {
-        dr_str_addf(out, "%sdrover_%" PRIu32 " DESC", i > r->by ? ", " : "", i);
+    /* Ordered by `by` alone, MySQL would go through the rows of all parents, newest first. */
+    const uint32_t first = r->is_in_index ? 0 : r->by;
+    for (uint32_t i = first; i < (part == r->by ? r->by + 1 : r->count); i++) {
+        dr_str_addf(out, "%sdrover_%" PRIu32 " DESC", i > first ? ", " : "", i);
     }
     dr_str_addf(out, " LIMIT 1 OFFSET %" PRIu64 ")", r->kept - 1);
 }

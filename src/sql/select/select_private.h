@@ -48,6 +48,7 @@ enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_M
 struct selection_ranking {
     const struct dr_sql_table *table;
     const char *among;
+    bool is_in_index; /* an index begins with the parent's columns, in this order, and `by` */
     bool is_narrowed; /* the plan starts from the few rows that are due */
     uint64_t kept;
     bool is_mysql;
