@@ -6,6 +6,7 @@
 The cases have nodes that die and fronts, with writers and readers throughout."""
 import concurrent.futures
 import contextlib
+import re
 import shutil
 import socket
 import subprocess
@@ -45,6 +46,10 @@ def another_folder_cleans_nothing(case):
     case.drover.must("rollback", op, *YES, wanted=BLOCKED)
     must(case.drover.has_step_error(op, "CONFLICT", "users_s0*backup"), "the lost table is not named")
     case.nodes.all[0].ask(f"CREATE TABLE drover_held_users_s0 ({COLUMNS[case.kind]})")
+    if case.kind != "sqlite":  # as the error advises
+        comment = re.search("'drover:[^']+'", " ".join(step["last_error"] or "" for step in case.drover.steps(op)))[0]
+        case.nodes.all[0].ask(f"COMMENT ON TABLE drover_held_users_s0 IS {comment}" if case.kind == "postgres" else
+                              f"ALTER TABLE drover_held_users_s0 COMMENT {comment}")
     must(case.settle(op) == "rolled back", "an empty table does not release it")
 
 
