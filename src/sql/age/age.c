@@ -323,11 +323,13 @@ static enum dr_code add_tenants(struct writing *w, const struct dr_age_group *gr
     dr_str_addf(&w->sql, "%s IN (", l.column[0]->quoted);
     for (size_t i = 0; rc == DR_OK && i < group->count; i++) {
         const char *doubt = dr_sql_key_doubt(l.table, l.column[0], group->tenant[i]);
-        rc = doubt == NULL ? selection_list_add(&l, &group->tenant[i], "tenant", i, err)
-                           : dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", tenant,
-                                     group->tenant[i], doubt);
-        dr_str_addf(&w->sql, "%s%c", rc == DR_OK ? l.literal[l.literal_count - 1] : "",
-                    i + 1 < group->count ? ',' : ')');
+        if (doubt != NULL) {
+            rc = dr_fail(err, DR_INPUT, "older_than.ages: %s \"%.60s\" %s", tenant,
+                         group->tenant[i], doubt);
+        } else if ((rc = selection_list_add(&l, &group->tenant[i], "tenant", i, err)) == DR_OK) {
+            dr_str_addf(&w->sql, "%s%c", l.literal[l.literal_count - 1],
+                        i + 1 < group->count ? ',' : ')');
+        }
     }
     dr_free(l.literal);
     return rc;
