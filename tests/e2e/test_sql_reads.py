@@ -305,6 +305,23 @@ def the_newest_by_an_enum_are_kept_although_they_are_old(db):
     same(db.rows("graded", "n <= 5", columns="n"), ["1", "2"])
 
 
+@case(*INNODB)
+def rows_are_ranked_as_their_types_sort(db):
+    """The texts are in another order than the numbers. The times begin in the hour that Berlin repeats."""
+    db.load_zone("Europe/Berlin")
+    stamp = "TIMESTAMP '2021-10-31 00:00:00' + INTERVAL n MINUTE"
+    for kind, value in (("enum('z', 'm', 'a')", "1 + n % 3"), ("set('z', 'm', 'a')", "1 + n % 7"),
+                        ("bit(9)", "n * 4"), ("timestamp(3)", stamp)):
+        for per, columns, values in (((), f"at {kind} NULL, k int", f"{value}, n"),
+                                     (("a",), f"at {kind} NULL, k int", f"{value}, n"),
+                                     (("a",), f"at int, k {kind}", f"1, {value}")):
+            create(db, "sorted", f"n int, a int, {columns}, PRIMARY KEY (k, n)", f"n, n % 2, {values}", 100,
+                   ", ".join((*per, "at")))
+            kept = find_kept(db, "sorted", 15, per, ["k", "n"])
+            purge(db, "sorted", *newest(15, per), "--where", "n > 0", "--where-timezone", "Europe/Berlin")
+            same(db.rows("sorted", columns="n"), kept, (per, columns))
+
+
 @case("postgres")
 def a_subquery_that_selects_more_than_expected_is_counted_against_the_whole_table(db):
     """By the statistics, the subquery finds one tenant."""

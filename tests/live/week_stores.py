@@ -7,7 +7,6 @@ They are "racing" items: due before the run means gone, not due after the run me
 import datetime
 import itertools
 import os
-import pathlib
 import subprocess
 import time
 
@@ -98,24 +97,15 @@ class MariaDb(Server):
     kind, client, database, time_type = "mariadb", sql_wire.MariaDb, "drover", "DATETIME"
     due = "created < NOW() - INTERVAL 2 DAY"
 
-    def zone_loader(self):
-        return "mariadb-tzinfo-to-sql"
-
     def set_zone(self, zone):
         root = self.client(self.server.port, "mysql", "root", self.server.password)
-        if not root.query(f"SELECT 1 FROM time_zone_name WHERE Name = '{zone}'"):
-            rules = subprocess.check_output([self.zone_loader(), f"/usr/share/zoneinfo/{zone}", zone])
-            subprocess.run(["mariadb", "--no-defaults", "-S", self.server.folder / "sql.sock", "-uroot", "mysql"],
-                           input=rules, check=True)
+        self.server.load_zone(zone)
         root.query(f"SET GLOBAL time_zone = '{zone}'")
         root.close()
 
 
 class MySql(MariaDb):
     kind = "mysql"
-
-    def zone_loader(self):
-        return pathlib.Path(self.server.shell[0]).with_name("mysql_tzinfo_to_sql")
 
 
 class Postgres(Server):

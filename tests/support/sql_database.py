@@ -71,5 +71,14 @@ class Database:
     def load(self, path):
         self.sql(path.read_text())
 
+    def load_zone(self, zone):
+        """MariaDB and MySQL know no zone by its name at first."""
+        root = ["mariadb", "--no-defaults", "-S", pathlib.Path(self.folder, "sql.sock"), "-uroot", "mysql"]
+        if not subprocess.check_output([*root, "-e", f"SELECT 1 FROM time_zone_name WHERE Name = '{zone}'"]):
+            loader = (pathlib.Path(self.shell[0]).with_name("mysql_tzinfo_to_sql") if self.kind == "mysql"
+                      else "mariadb-tzinfo-to-sql")
+            subprocess.run(root, input=subprocess.check_output([loader, f"/usr/share/zoneinfo/{zone}", zone]),
+                           check=True)
+
     def stop(self):
         subprocess.run([HERE / "sql_server.sh", "stop", self.folder], check=False)

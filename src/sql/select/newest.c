@@ -10,18 +10,6 @@
 #include "base/words.h"
 #include "sql/select/select_private.h"
 
-/* MariaDB and MySQL sort some types by number, but compare them as texts or local times. */
-static bool compares_as_sorted(const struct dr_sql_selection *s, const struct selection_ranking *r)
-{
-    const char *odd = s->zone == NULL ? "enum set bit" : "enum set bit timestamp";
-    for (uint32_t i = 0; r->table->dialect == DR_SQL_MARIADB && i < r->count; i++) {
-        if (dr_is_listed(r->part[i]->base_type, odd)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 /* Puts the parent's columns in the order of an index that continues with `by`, if there is one. */
 static void follow_index(struct selection_ranking *r, const struct dr_sql_index *x)
 {
@@ -51,6 +39,7 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
     const struct dr_newest *n = s->newest;
     bool is_indexed = s->allows_scan;
     r->by = n->per_count;
+    r->has_zone = s->zone != NULL;
     for (; r->count <= r->by; r->count++) {
         const bool is_by = r->count == r->by;
         DR_TRY(selection_find_column(t, "keep_newest", is_by ? n->by : n->per[r->count],
@@ -72,7 +61,6 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
     for (uint32_t i = 0; r->is_mysql && !r->is_in_index && i < t->index_count; i++) {
         follow_index(r, &t->index[i]);
     }
-    r->is_narrowed = r->is_narrowed && (r->by > 0 || compares_as_sorted(s, r));
     return is_indexed ? DR_OK
                       : dr_fail(err, DR_REFUSED,
                                 "%s: no index begins with %s, so the table would be read again for "
@@ -97,11 +85,39 @@ static void add_aliases(const char *infix, uint32_t from, uint32_t upto, struct 
     }
 }
 
-static void add_columns(const struct selection_ranking *r, struct dr_str *out)
+/* Like add_parts, but `by` and the key in a form that compares as they sort. MariaDB and MySQL sort
+ * some types by number, but compare them as texts or local times. */
+static void add_comparable(const struct selection_ranking *r, uint32_t from, uint32_t upto,
+                           struct dr_str *out)
 {
-    dr_str_add(out, "(SELECT ");
+    const char *table = r->table->quoted;
+    for (uint32_t i = from; i < upto; i++) {
+        const char *name = r->part[i]->quoted, *type = r->part[i]->base_type;
+        const bool may_differ = r->table->dialect == DR_SQL_MARIADB && i >= r->by;
+        dr_str_add(out, i > from ? ", " : "");
+        if (may_differ && dr_is_listed(type, "enum set bit")) {
+            dr_str_addf(out, "CAST(%s.%s AS UNSIGNED)", table, name);
+        } else if (may_differ && r->has_zone && dr_is_listed(type, "timestamp")) {
+            /* The zero date has no seconds. */
+            dr_str_addf(out, "COALESCE(UNIX_TIMESTAMP(%s.%s), %s.%s + 0)", table, name, table,
+                        name);
+        } else {
+            add_parts(r, i, i + 1, "", out);
+        }
+    }
+}
+
+/* Begins a query for the columns, as they are or to be compared. */
+static void add_columns(const struct selection_ranking *r, bool is_compared, struct dr_str *out)
+{
     for (uint32_t i = 0; i < r->count; i++) {
-        dr_str_addf(out, "%s%s AS drover_%" PRIu32, i > 0 ? ", " : "", r->part[i]->quoted, i);
+        dr_str_add(out, i > 0 ? ", " : "(SELECT ");
+        if (is_compared) {
+            add_comparable(r, i, i + 1, out);
+        } else {
+            dr_str_add(out, r->part[i]->quoted);
+        }
+        dr_str_addf(out, " AS drover_%" PRIu32, i);
     }
 }
 
@@ -130,8 +146,11 @@ static void add_due_parents(const struct selection_ranking *r, const char *due, 
 static void add_cutoff(const struct selection_ranking *r, uint32_t part, const char *outer,
                        struct dr_str *out)
 {
-    dr_str_addf(out, "(SELECT drover_%" PRIu32 " FROM ", part);
-    add_columns(r, out);
+    dr_str_add(out, "(SELECT drover_value FROM ");
+    add_columns(r, false, out);
+    dr_str_add(out, ", ");
+    add_comparable(r, part, part + 1, out);
+    dr_str_add(out, " AS drover_value");
     add_source(r, out);
     for (uint32_t i = 0; i < r->by; i++) {
         dr_str_addf(out, "drover_%" PRIu32 " = ", i);
@@ -155,11 +174,12 @@ static void add_comparison(const struct selection_ranking *r, struct dr_str *out
 {
     for (int i = 0; i < 2; i++) {
         dr_str_add(out, i == 0 ? "(" : " OR ");
-        add_parts(r, r->by, r->by + 1, i == 0 ? " < " : " = ", out);
+        add_comparable(r, r->by, r->by + 1, out);
+        dr_str_add(out, i == 0 ? " < " : " = ");
         add_cutoff(r, r->by, NULL, out);
     }
     dr_str_add(out, " AND (");
-    add_parts(r, r->by + 1, r->count, "", out);
+    add_comparable(r, r->by + 1, r->count, out);
     for (uint32_t i = r->by + 1; i < r->count; i++) {
         dr_str_add(out, i == r->by + 1 ? ") < (" : ", ");
         add_cutoff(r, i, NULL, out);
@@ -181,7 +201,7 @@ static void add_cutoffs(const struct selection_ranking *r, const char *keys, str
     dr_str_add(out, " FROM (SELECT drover_slice.*, CASE WHEN drover_place = 1 THEN ");
     add_cutoff(r, r->by, "drover_slice", out);
     dr_str_addf(out, " END AS drover_cut_%" PRIu32 " FROM ", r->by);
-    add_columns(r, out);
+    add_columns(r, true, out);
     dr_str_add(out, ", row_number() OVER (PARTITION BY ");
     add_parts(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
@@ -203,7 +223,7 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
         return;
     }
     dr_str_add(out, "((");
-    add_parts(r, 0, r->count, "", out);
+    add_comparable(r, 0, r->count, out);
     /* When MySQL 8.4 looks a row up in a derived table, it forgets the subquery's WHERE, so there
      * that goes into a table of its own. */
     dr_str_add(out, r->is_mysql ? ") IN (SELECT * FROM (SELECT " : ") IN (SELECT ");
@@ -249,7 +269,7 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
         return;
     }
     dr_str_addf(out, "SELECT %s FROM ", names);
-    add_columns(r, out);
+    add_columns(r, false, out);
     dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (%s", reads, due,
                 r->by > 0 ? "PARTITION BY " : "");
     add_parts(r, 0, r->by, "", out);

@@ -44,16 +44,17 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
 
 enum { SELECTION_RANKED_PARTS_MAX = DR_AGE_PARENT_PARTS_MAX + 1 + DR_KEY_PARTS_MAX };
 
-/* The parent's columns, then `by`, then the key. Set the first four fields. */
+/* The parent's columns, then `by`, then the key. Set the fields up to is_mysql. */
 struct selection_ranking {
     const struct dr_sql_table *table;
     const char *among;
-    bool is_in_index; /* an index begins with the parent's columns, in this order, and `by` */
     bool is_narrowed; /* the plan starts from the few rows that are due */
     uint64_t kept;
     bool is_mysql;
+    bool is_in_index; /* an index begins with the parent's columns, in this order, and `by` */
     const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];
     uint32_t by, count;
+    bool has_zone; /* the statements run in another zone than UTC */
 };
 enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct selection_ranking *r,
                                     struct dr_err *err);
