@@ -11,6 +11,7 @@
 #include "engine/job/job.h"
 #include "engine/job/sample.h"
 #include "engine/operation/show.h"
+#include "engine/operation/stored.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,
@@ -109,7 +110,6 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
 {
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     struct dr_prepared p = {0};
-    DR_AUTO(free) char *text = NULL;
     c->place = DR_AT_NOTHING;
     if (op->is_irreversible) {
         DR_TRY(dr_call_need(c, DR_ROLE_ADMIN, "approving an irreversible operation", err));
@@ -117,10 +117,7 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
     if (c->has_rows || kind == NULL || kind->reveals_rows == NULL) {
         return DR_OK;
     }
-    DR_TRY(dr_queue_texts(c->api->serve->queue, op->id, &text, NULL, NULL, err));
-    if (text != NULL) {
-        DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &p.job, err));
-    }
+    DR_TRY(dr_job_read_stored(c->api->serve->queue, op->id, &p.job, err));
     enum dr_code rc =
         p.job != NULL ? dr_request_parse(p.job, "stored job", &p.request, err) : DR_OK;
     if (rc == DR_OK && p.request != NULL) {

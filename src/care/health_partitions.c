@@ -3,6 +3,7 @@
 #include "base/json_build.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "sql/db/sqldb.h"
 
 struct search {
@@ -47,14 +48,13 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 {
     struct search *s = arg;
     char holder[DR_NAME_BYTES];
-    DR_AUTO(free) char *text = NULL;
+    DR_AUTO(json) json_t *job = NULL;
     if (op->started_at == 0 || op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
         op->is_archive_expired || json_object_get(s->asked, op->store_url) != NULL ||
         (op->status == DR_O_RUNNING && dr_queue_is_owned(s->queue, holder, sizeof holder))) {
         return DR_OK;
     }
-    enum dr_code rc = dr_queue_texts(s->queue, op->id, &text, NULL, NULL, err);
-    DR_AUTO(json) json_t *job = text == NULL ? NULL : json_loads(text, 0, NULL);
+    const enum dr_code rc = dr_job_read_stored(s->queue, op->id, &job, err);
     if (dr_json_get_flag(job, "drop_partitions")) {
         ask_store(s, op);
     }

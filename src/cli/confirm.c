@@ -135,21 +135,13 @@ static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, 
                    : DR_OK;
 }
 
-static enum dr_code read_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
-                             struct dr_err *err)
-{
-    DR_AUTO(free) char *text = NULL;
-    DR_TRY(dr_queue_texts(c->queue, op->id, &text, NULL, NULL, err));
-    return text == NULL ? DR_OK : dr_json_parse("stored job", text, strlen(text), out, err);
-}
-
 /* For a plan that was stored without a scope. */
 static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op, json_t **out,
                                         struct dr_err *err)
 {
     DR_AUTO(json) json_t *job = NULL;
     struct dr_request *request = NULL;
-    DR_TRY(read_job(c, op, &job, err));
+    DR_TRY(dr_job_read_stored(c->queue, op->id, &job, err));
     DR_TRY(dr_request_parse(job, "stored job", &request, err));
     request->planned_at = op->created_at;
     enum dr_code rc = dr_steer_read_tuning(c->queue, op->id, &request->tuning, err);
@@ -284,7 +276,7 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
     dr_cli_warn_of_parts(summary);
     DR_AUTO(json) json_t *job = NULL;
-    DR_TRY(op->is_irreversible ? read_job(c, op, &job, err) : DR_OK);
+    DR_TRY(op->is_irreversible ? dr_job_read_stored(c->queue, op->id, &job, err) : DR_OK);
     if (hold_end(job) > op->created_at && hold_end(job) <= dr_wall_now()) {
         dr_cli_warn("the hold of this plan is over, so the table is dropped at once");
     }

@@ -13,6 +13,7 @@
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/migrate.h"
@@ -86,7 +87,6 @@ static bool has_archive(const struct dr_op *op)
 static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct stock *s = arg;
-    DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *job = NULL;
     DR_AUTO(json) json_t *store = json_pack("{s:o}", "store", json_string_nocheck(op->store_url));
     const bool is_needed = op->ended_at == 0 || has_archive(op);
@@ -94,8 +94,7 @@ static enum dr_code take_stock(void *arg, const struct dr_op *op, struct dr_err 
     s->unfinished += op->ended_at == 0;
     s->archives += has_archive(op);
     DR_TRY(find_passwords(s, store, is_needed, err));
-    DR_TRY(dr_queue_texts(s->migration->from, op->id, &text, NULL, NULL, err));
-    DR_TRY(dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, err));
+    DR_TRY(dr_job_read_stored(s->migration->from, op->id, &job, err));
     return find_passwords(s, job, is_needed, err);
 }
 

@@ -9,6 +9,7 @@
 #include "base/secret.h"
 #include "engine/key.h"
 #include "engine/operation/show.h"
+#include "engine/operation/stored.h"
 #include "engine/plan/columns.h"
 
 enum { HIDDEN_BYTES = 8192, PRINTED_ENTRIES_MAX = 100 };
@@ -71,12 +72,8 @@ json_t *dr_selection_of_job(const struct dr_kind *kind, const json_t *job)
 json_t *dr_selection_json(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_err err = {0};
-    DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *job = NULL;
-    enum dr_code rc = dr_queue_texts(q, op->id, &text, NULL, NULL, &err);
-    if (rc == DR_OK && text != NULL) {
-        rc = dr_json_parse_upto("stored job", text, strlen(text), strlen(text), &job, &err);
-    }
+    const enum dr_code rc = dr_job_read_stored(q, op->id, &job, &err);
     return rc == DR_NOMEM ? NULL : dr_selection_of_job(dr_kinds_find(op->kind), job);
 }
 

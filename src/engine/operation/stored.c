@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Opens an operation's summary and its archive. Any thread. */
+/* Opens an operation's job, its summary and its archive. Any thread. */
 #include "engine/operation/stored.h"
 
 #include <inttypes.h>
@@ -10,6 +10,21 @@
 #include "engine/operation/steer.h"
 #include "engine/secrecy/secrecy.h"
 
+static enum dr_code parse_stored(const char *name, const char *text, json_t **out,
+                                 struct dr_err *err)
+{
+    const size_t bytes = text == NULL ? 0 : strlen(text);
+    return bytes == 0 ? DR_OK : dr_json_parse_upto(name, text, bytes, bytes, out, err);
+}
+
+enum dr_code dr_job_read_stored(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = NULL;
+    *out = NULL;
+    DR_TRY(dr_queue_texts(q, op_id, &text, NULL, NULL, err));
+    return parse_stored("stored job", text, out, err);
+}
+
 enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
                                  struct dr_err *err)
 {
@@ -17,10 +32,7 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     *out = NULL;
     DR_TRY(dr_queue_texts(q, op_id, NULL, &text, NULL, err));
     DR_TRY(dr_secrecy_complete(q, op_id, &text, NULL, err));
-    if (text != NULL && text[0] != '\0') {
-        DR_TRY(dr_json_parse_upto("stored summary", text, strlen(text), strlen(text), out, err));
-    }
-    return DR_OK;
+    return parse_stored("stored summary", text, out, err);
 }
 
 enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads what an operation has left: the summary of its plan, and its archive. Calls block; any
- * thread. */
+/* Reads what an operation has left: its job, the summary of its plan, and its archive. Calls block;
+ * any thread. */
 #pragma once
 
 #include "engine/queue/queue.h"
 
 struct dr_rows;
 
+/* The job as it is stored, so with its sealed parts, or NULL if there is none. It may be larger
+ * than a job that a user may write. Release with json_decref. */
+DR_MUST enum dr_code dr_job_read_stored(struct dr_queue *q, int64_t op_id, json_t **out,
+                                        struct dr_err *err);
 /* The summary stored with an operation, or NULL if it has none. Release with json_decref. */
 DR_MUST enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,
                                          struct dr_err *err);

@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "engine/kind.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/stored.h"
 #include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "store/sharded.h"
@@ -64,12 +65,8 @@ static enum dr_code check_job(struct pool *p, const struct dr_op *op, const json
 enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_err *err)
 {
     struct dr_op op;
-    DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *job = NULL;
     DR_TRY(dr_queue_op(p->config->queue, op_id, &op, err));
-    DR_TRY(dr_queue_texts(p->config->queue, op_id, &text, NULL, NULL, err));
-    if (text != NULL && text[0] != '\0') {
-        DR_TRY(dr_json_parse_upto("job", text, strlen(text), strlen(text), &job, err));
-    }
+    DR_TRY(dr_job_read_stored(p->config->queue, op_id, &job, err));
     return check_job(p, &op, job, err);
 }

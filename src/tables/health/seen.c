@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/words.h"
 #include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "tables/health/health_private.h"
 
 enum { CLEANUPS_MAX = 256, NAME_BYTES = 256 };
@@ -53,17 +54,13 @@ struct busy {
 static enum dr_code add_busy(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     struct busy *b = arg;
-    DR_AUTO(free) char *text = NULL;
     DR_AUTO(json) json_t *j = NULL;
     /* A stopped operation can be resumed, so it keeps what it created. */
     if (!dr_starts_with(op->kind, "table.") || op->status == DR_O_DONE ||
         op->status == DR_O_ROLLED_BACK) {
         return DR_OK;
     }
-    DR_TRY(dr_queue_texts(b->queue, op->id, &text, NULL, NULL, err));
-    if (text != NULL) {
-        DR_TRY(dr_json_parse("stored request", text, strlen(text), &j, err));
-    }
+    DR_TRY(dr_job_read_stored(b->queue, op->id, &j, err));
     const char *uuid = dr_json_get_string(j, "operation");
     if (uuid[0] != '\0') {
         DR_TRY(dr_json_set(b->map, uuid, json_integer(op->id), err));
