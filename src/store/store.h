@@ -341,6 +341,7 @@ struct dr_health {
     uint32_t valid_ms;     /* how long it may be relied on */
     uint64_t wait_hint_ms; /* when not ok: ask again after */
     bool has_clients;      /* others are at work there, so the steps should hold back */
+    bool cleans_up_later;  /* much of a batch's work follows its commit, in the background */
 };
 
 struct dr_shard_ops;     /* shards/shard.h */

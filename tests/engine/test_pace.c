@@ -179,6 +179,17 @@ static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **stat
     }
 }
 
+static void test_held_batches_leave_room_for_the_clean_up_of_the_store(void **state)
+{
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    struct dr_pace near = {.cleans_up_later = true}, far = near, alone = near;
+    dr_pace_hold_back(&near, &t, true);
+    dr_pace_hold_back(&far, &t, true);
+    assert_int_equal(settle(&near, &t, 1, 0.001), 100);
+    assert_in_range(settle(&far, &t, 200, 0.001), 2000, 5100);
+    assert_int_equal(settle(&alone, &t, 1, 0.001), 10000);
+}
+
 static void test_held_batches_of_slow_items_keep_the_target(void **state)
 {
     struct dr_pace p = {0};
@@ -524,6 +535,7 @@ int main(void)
         cmocka_unit_test(test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny),
         cmocka_unit_test(test_a_slow_link_does_not_shrink_held_batches_to_nothing),
         cmocka_unit_test(test_held_batches_recover_when_the_link_becomes_slow),
+        cmocka_unit_test(test_held_batches_leave_room_for_the_clean_up_of_the_store),
         cmocka_unit_test(test_held_batches_of_slow_items_keep_the_target),
         cmocka_unit_test(test_held_batches_keep_the_limits),
         cmocka_unit_test(test_a_target_or_an_idle_server_ends_holding_back),

@@ -49,6 +49,7 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     const bool is_certain = (last->were_active & (last->were_active - 1)) != 0;
     const bool is_likely = is_active || (is_first && idle_ms >= 0 && idle_ms < RECENT_MS);
     out->has_clients = is_certain || is_likely;
+    out->cleans_up_later = !x.is_pg; /* InnoDB's purge threads begin at once */
     if (!is_certain && (is_likely || (is_first && idle_ms >= 0))) {
         out->valid_ms = SOON_MS;
     }

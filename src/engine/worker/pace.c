@@ -11,7 +11,9 @@
  * is at least half of the overhead, whose noise would otherwise keep the batches tiny.
  *
  * Beside other clients a batch holds back: it works for a few milliseconds on top of the overhead,
- * and then rests. What they feel is the length of a burst, far more than the share of the time. */
+ * and then rests. What they feel is the length of a burst, far more than the share of the time.
+ * Where the store cleans up after the commit, the burst outlasts the batch, so its items are
+ * limited too. */
 #include "engine/worker/worker_private.h"
 
 enum { ITEMS_FIRST = 500, PROBE_EVERY = 32, FAR_TOO_QUICK = 16, RATE_SLICES_S = 4 };
@@ -19,6 +21,7 @@ enum {
     HELD_WORK_MS = 2,
     HELD_REST_RATIO = 7,
     HELD_ITEMS_FEW = 50,
+    HELD_CLEANED_ITEMS_PER_MS = 50,
     HELD_PROBE_EVERY = 256,
     FAR_TOO_SLOW = 4
 };
@@ -90,6 +93,11 @@ uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, dou
     return (uint64_t)(held_ms > asked_ms ? held_ms : asked_ms);
 }
 
+static double widen_target(double target_ms, double overhead_ms)
+{
+    return overhead_ms / 2 > target_ms ? overhead_ms / 2 : target_ms;
+}
+
 /* The target is now as small as the noise of a sync, so both numbers move in small steps. A batch
  * of few items shows the overhead, which for a list of keys includes sending the list. */
 static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, bool was_full)
@@ -102,14 +110,16 @@ static void note_held(struct dr_pace *p, const struct dr_tuning *t, double ms, b
         return;
     }
     const uint64_t now = dr_pace_items(p, t);
-    const double target_ms = known_ms / 2 > HELD_WORK_MS ? known_ms / 2 : HELD_WORK_MS;
+    const double target_ms = widen_target(HELD_WORK_MS, known_ms);
     const double work_ms = ms - known_ms;
     p->batches_since_probe++;
     const uint64_t next = work_ms > FAR_TOO_SLOW * target_ms ? now / 2
                           : work_ms > target_ms              ? now - now / 8
                           : was_full                         ? now + (now + 7) / 8
                                                              : now;
-    p->items = clamp_items(next < HELD_ITEMS_FEW ? HELD_ITEMS_FEW : next, t);
+    const uint64_t most =
+        p->cleans_up_later ? (uint64_t)(target_ms * HELD_CLEANED_ITEMS_PER_MS) : UINT64_MAX;
+    p->items = clamp_items(next < HELD_ITEMS_FEW ? HELD_ITEMS_FEW : next > most ? most : next, t);
 }
 
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
@@ -131,7 +141,7 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
         p->batches_since_probe = 0;
     }
     const double work_ms = ms - p->overhead_ms;
-    const double wanted_ms = p->overhead_ms / 2 > target_ms ? p->overhead_ms / 2 : target_ms;
+    const double wanted_ms = widen_target(target_ms, p->overhead_ms);
     double ratio = wanted_ms / (work_ms > 0.1 ? work_ms : 0.1);
     if (was_probe || (!was_full && ratio > 1.0)) {
         return; /* a short batch was quick because it was short */

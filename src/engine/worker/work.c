@@ -224,6 +224,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     dr_copy_text(s->health_node, sizeof s->health_node, l->node);
     s->health_until = dr_mono_now() + h.valid_ms;
     s->has_clients = h.has_clients;
+    s->cleans_up_later = h.cleans_up_later;
     return DR_OK;
 }
 
@@ -299,6 +300,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
     DR_TRY(ask_brakes(w, s, l, &o, err));
+    w->pace.cleans_up_later = s->cleans_up_later;
     dr_pace_hold_back(&w->pace, &o.tuning,
                       s->has_clients && !l->is_undo && l->kind == DR_STEP_ERASE);
     struct dr_budget budget = dr_pace_budget(&w->pace, &o.tuning, o.max_items > 0);

@@ -34,6 +34,7 @@ struct dr_pace {
     uint64_t items;     /* 0: nothing measured yet */
     double overhead_ms; /* what a batch of one item takes, where that matters; else 0 */
     bool is_holding_back;
+    bool cleans_up_later; /* as in dr_health; the caller sets it */
     uint32_t batches_since_probe;
     int64_t op_id; /* on which it was measured */
 };
@@ -269,8 +270,8 @@ struct worker {
         struct dr_session session;
         struct dr_layout *layout;
         char health_node[DR_NAME_BYTES];
-        dr_mono_ms health_until; /* a good reading of health_node holds until then */
-        bool has_clients;        /* by that reading */
+        dr_mono_ms health_until;           /* a good reading of health_node holds until then */
+        bool has_clients, cleans_up_later; /* by that reading */
     } store[WORKER_STORES_MAX];
 };
 
