@@ -291,9 +291,11 @@ def the_cutoff_of_a_parent_is_not_sought_among_all_rows(db):
     now = int(time.time())
     create(db, "shared", "n int PRIMARY KEY, a int, b int, at bigint",
            f"n, n % 25, n % 16, {now} - 3600 * (40000 - n) - 1800", 40000, "at")
-    db.sql(f"CREATE INDEX shared_y ON shared (b, a, at); ANALYZE {'TABLE' * (db.kind in INNODB)} shared;")
-    reads = reads_of_purge(db, "shared", *newest(5, "ab"), "--older-than", "39600h", "--field", "at")
-    must(db.number("SELECT count(*) FROM shared") == 39600 and reads < 200000, reads)
+    for index, left in ("b, a, at", 39600), ("b DESC, a, at DESC", 39200):
+        db.sql(f"CREATE INDEX shared_y ON shared ({index}); ANALYZE {'TABLE' * (db.kind in INNODB)} shared;")
+        reads = reads_of_purge(db, "shared", *newest(5, "ab"), "--older-than", f"{left}h", "--field", "at")
+        must(db.number("SELECT count(*) FROM shared") == left and reads < 200000, (index, reads))
+        db.sql(f"DROP INDEX shared_y {'ON shared' * (db.kind in INNODB)};")
 
 
 @case("mariadb", long=INNODB)
@@ -314,11 +316,16 @@ def rows_are_ranked_as_their_types_sort(db):
                         ("bit(9)", "n * 4"), ("timestamp(3)", stamp)):
         for per, columns, values in (((), f"at {kind} NULL, k int", f"{value}, n"),
                                      (("a",), f"at {kind} NULL, k int", f"{value}, n"),
-                                     (("a",), f"at int, k {kind}", f"1, {value}")):
+                                     (("a",), f"at int, k {kind}", f"1, {value}"),
+                                     (("k",), f"at int, k {kind}", "n, " + value.replace("n ", "(n % 2 * 60) "))):
             create(db, "sorted", f"n int, a int, {columns}, PRIMARY KEY (k, n)", f"n, n % 2, {values}", 100,
                    ", ".join((*per, "at")))
             kept = find_kept(db, "sorted", 15, per, ["k", "n"])
-            purge(db, "sorted", *newest(15, per), "--where", "n > 0", "--where-timezone", "Europe/Berlin")
+            options = *newest(15, per), "--where", "n > 0", "--where-timezone"
+            said = purge(db, "sorted", *options, "Europe/Berlin")
+            if (db.kind, per, value) == ("mysql", ("k",), stamp):
+                must("--where-timezone" in said and set(kept) <= set(db.rows("sorted", columns="n")), said)
+                purge(db, "sorted", *options, "UTC")
             same(db.rows("sorted", columns="n"), kept, (per, columns))
 
 

@@ -447,7 +447,15 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
                                             .is_mysql = x->table->dialect == DR_SQL_MARIADB &&
                                                         dr_sqldb_info(x->db)->is_mysql};
     x->verdict.why = "the newest rows are kept";
-    return selection_ranking_find(s, &x->ranking, err);
+    DR_TRY(selection_ranking_find(s, &x->ranking, err));
+    /* MySQL looks a TIMESTAMP up by its local time, so no batch finds such a parent's cutoff. */
+    for (uint32_t i = 0; x->ranking.is_mysql && s->zone != NULL && i < x->ranking.by; i++) {
+        if (strcmp(x->ranking.part[i]->base_type, "timestamp") == 0 && !strchr("+-", *s->zone)) {
+            x->fixed->warning = "a parent's TIMESTAMP may lie in the hour that the clock repeats, "
+                                "and its rows then stay; use --where-timezone UTC";
+        }
+    }
+    return DR_OK;
 }
 
 static enum dr_code judge(struct fixing *x, struct dr_err *err)

@@ -14,7 +14,8 @@
 static void follow_index(struct selection_ranking *r, const struct dr_sql_index *x)
 {
     const struct dr_sql_column *column = r->table->column;
-    if (x->part_count <= r->by || x->part[r->by].column != r->part[r->by] - column) {
+    if (x->is_hidden || x->part_count <= r->by ||
+        x->part[r->by].column != r->part[r->by] - column) {
         return;
     }
     for (uint32_t i = 0; i < r->by; i++) {
@@ -29,6 +30,7 @@ static void follow_index(struct selection_ranking *r, const struct dr_sql_index 
     r->is_in_index = true;
     for (uint32_t i = 0; i < r->by; i++) {
         r->part[i] = &column[x->part[i].column];
+        r->is_reversed[i] = x->part[i].is_descending != x->part[r->by].is_descending;
     }
 }
 
@@ -164,7 +166,8 @@ static void add_cutoff(const struct selection_ranking *r, uint32_t part, const c
     /* Ordered by `by` alone, MySQL would go through the rows of all parents, newest first. */
     const uint32_t first = r->is_in_index ? 0 : r->by;
     for (uint32_t i = first; i < (part == r->by ? r->by + 1 : r->count); i++) {
-        dr_str_addf(out, "%sdrover_%" PRIu32 " DESC", i > first ? ", " : "", i);
+        dr_str_addf(out, "%sdrover_%" PRIu32 "%s", i > first ? ", " : "", i,
+                    r->is_reversed[i] ? "" : " DESC");
     }
     dr_str_addf(out, " LIMIT 1 OFFSET %" PRIu64 ")", r->kept - 1);
 }

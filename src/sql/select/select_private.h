@@ -53,6 +53,7 @@ struct selection_ranking {
     bool is_mysql;
     bool is_in_index; /* an index begins with the parent's columns, in this order, and `by` */
     const struct dr_sql_column *part[SELECTION_RANKED_PARTS_MAX];
+    bool is_reversed[SELECTION_RANKED_PARTS_MAX]; /* in that index, compared with `by` */
     uint32_t by, count;
     bool has_zone; /* the statements run in another zone than UTC */
 };
