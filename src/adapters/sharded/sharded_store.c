@@ -49,7 +49,13 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     *out = (struct dr_health){.is_ok = true, .valid_ms = s->nodes == NULL ? 1 : HEALTH_VALID_MS};
     for (const struct sharded_node *n = s->nodes; rc == DR_OK && out->is_ok && n != NULL;
          n = n->next) {
+        const struct dr_health others = *out;
         rc = dr_store_health(n->store, node, out, err);
+        out->has_clients |= others.has_clients;
+        out->cleans_up_later |= others.cleans_up_later;
+        if (n != s->nodes && others.valid_ms < out->valid_ms) {
+            out->valid_ms = others.valid_ms;
+        }
     }
     if (rc != DR_OK) {
         sharded_disconnect(s); /* the node may have left the map */

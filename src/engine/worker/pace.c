@@ -60,7 +60,9 @@ void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_cl
     const bool holds_back = has_clients && t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL &&
                             t->batch_items_max >= HELD_ITEMS_FEW;
     if (holds_back && !p->is_holding_back) {
-        p->items = p->items > 0 && p->items < ITEMS_FIRST ? p->items : ITEMS_FIRST;
+        const uint64_t most =
+            p->cleans_up_later ? HELD_WORK_MS * HELD_CLEANED_ITEMS_PER_MS : ITEMS_FIRST;
+        p->items = p->items > 0 && p->items < most ? p->items : most;
         p->batches_since_probe = HELD_PROBE_EVERY - 1;
     }
     p->is_holding_back = holds_back;
