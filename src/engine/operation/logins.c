@@ -149,7 +149,7 @@ enum dr_code dr_logins_hide(json_t *job, bool is_lent, struct dr_err *err)
 
 static enum dr_code check(const struct visitor *v, const char *url, char **out, struct dr_err *err)
 {
-    return v->takes_names || !dr_named_is_name(url) ? dr_named_check(url, err) : DR_OK;
+    return v->takes_names ? dr_named_check(url, err) : DR_OK;
 }
 
 enum dr_code dr_logins_check(const json_t *job, struct dr_err *err)
