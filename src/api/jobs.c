@@ -118,9 +118,8 @@ enum dr_code dr_api_may_approve(struct dr_call *c, const struct dr_op *op, struc
         return DR_OK;
     }
     DR_TRY(dr_job_read_stored(c->api->serve->queue, op->id, &p.job, err));
-    enum dr_code rc =
-        p.job != NULL ? dr_request_parse(p.job, "stored job", &p.request, err) : DR_OK;
-    if (rc == DR_OK && p.request != NULL) {
+    enum dr_code rc = dr_request_parse(p.job, "stored job", &p.request, err);
+    if (rc == DR_OK) {
         rc = may_choose_destination(c, p.request, err);
     }
     dr_prepared_fini(&p);

@@ -58,7 +58,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     if (dr_json_get_flag(job, "drop_partitions")) {
         ask_store(s, op);
     }
-    return rc == DR_NOT_FOUND ? DR_OK : rc; /* removed meanwhile */
+    return rc == DR_NOT_FOUND || rc == DR_INPUT ? DR_OK : rc; /* removed meanwhile, or damaged */
 }
 
 enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,

@@ -22,7 +22,9 @@ enum dr_code dr_job_read_stored(struct dr_queue *q, int64_t op_id, json_t **out,
     DR_AUTO(free) char *text = NULL;
     *out = NULL;
     DR_TRY(dr_queue_texts(q, op_id, &text, NULL, NULL, err));
-    return parse_stored("stored job", text, out, err);
+    DR_TRY(parse_stored("stored job", text, out, err));
+    return *out != NULL ? DR_OK
+                        : dr_fail(err, DR_NOT_FOUND, "operation %" PRId64 " has no job", op_id);
 }
 
 enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out,

@@ -7,8 +7,8 @@
 
 struct dr_rows;
 
-/* The job as it is stored, so with its sealed parts, or NULL if there is none. It may be larger
- * than a job that a user may write. Release with json_decref. */
+/* The job as it is stored, with its sealed parts; DR_NOT_FOUND if there is none. Release with
+ * json_decref. */
 DR_MUST enum dr_code dr_job_read_stored(struct dr_queue *q, int64_t op_id, json_t **out,
                                         struct dr_err *err);
 /* The summary stored with an operation, or NULL if it has none. Release with json_decref. */

@@ -67,6 +67,8 @@ enum dr_code dr_claims_check_ability(struct pool *p, int64_t op_id, struct dr_er
     struct dr_op op;
     DR_AUTO(json) json_t *job = NULL;
     DR_TRY(dr_queue_op(p->config->queue, op_id, &op, err));
-    DR_TRY(dr_job_read_stored(p->config->queue, op_id, &job, err));
+    const enum dr_code rc = dr_job_read_stored(p->config->queue, op_id, &job, err);
+    DR_TRY(rc == DR_NOT_FOUND ? DR_OK : rc);
+    dr_err_clear(err);
     return check_job(p, &op, job, err);
 }
