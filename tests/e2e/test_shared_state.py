@@ -145,6 +145,18 @@ def a_password_in_a_url_serves_one_process_and_is_not_stored(site):
     assert ":***@" in stored and site.shop.password_url not in stored
 
 
+@case("postgres")
+def the_name_of_a_node_is_not_taken_for_that_of_a_store(site):
+    machine, nodes = Machine(site), []
+    for name in "ab":
+        (machine.folder / name).touch()
+        nodes += "--node", f"{name}=sqlite:{machine.folder / name}"
+    run(machine, "table", "create", "users", "--columns", "id int PRIMARY KEY", "--shards", 2, "--rf", 1, *nodes,
+        "--yes")
+    run(machine, "table", "rebalance", "users", "--remove", "a", "--hold", "0s", "--yes")
+    assert machine.drover("status", 2)["status"] == "done"
+
+
 @case("postgres", long=(POOL,))
 def a_lost_commit_is_stored_once(site):
     machine = Machine(site, has_key=False)
