@@ -194,6 +194,21 @@ def the_newest_of_each_parent_stay(site):
     same(site.answer["items"]["held"], 3)
 
 
+def what_the_collation_ranks_first_stays(site):
+    numeric, caseless = {"locale": "en", "numericOrdering": True}, {"locale": "en", "strength": 2}
+    for name, collation, pairs, left, is_warned in (
+            ("versions", numeric, enumerate(["1.7", "1.8", "1.9", "1.10", "2.0"]), [2, 3, 4], True),
+            ("ties", caseless, [(key, date(1)) for key in "0abCD"], [*"CDab"], False),
+            ("days", caseless, enumerate(f"2024-01-0{day}" for day in range(1, 6)), [3, 4], True),
+            ("mixed", {"locale": "simple"}, enumerate(["2019", date(3), date(2), date(1)]), [0, 2, 3], True)):
+        site.run(create=name, collation=collation)
+        site.fill(name, [{"_id": key, "at": at} for key, at in pairs], "at")
+        words = "--collection", name, "--keep-newest", "2", "--newest-by", "at"
+        same(f"at of app.{name}" in site.drover.run(*site.words(*words, "--dry-run")).stdout, is_warned, name)
+        site.purge(*words)
+        same(site.values(name), left)
+
+
 def a_resumed_purge_keeps_its_cutoff(site):
     site.fill("log", [{"_id": i, "at": date(50 if i else -1)} for i in range(40)], "at")
     site.killed(FAULT, *by_age("log", age="1s"), "--batch-min", "10", "--batch-max", "10")
@@ -595,7 +610,7 @@ CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,
          every_kind_of_time_is_read_and_the_rest_stays, an_unclear_unit_is_refused_and_a_wrong_one_deletes_nothing,
          ages_are_read_as_in_other_stores, tenants_have_their_own_ages, the_newest_of_each_parent_stay,
          a_resumed_purge_keeps_its_cutoff, a_purge_works_over_http, one_tenant_goes_from_every_collection,
-         a_collation_that_selects_other_spellings_is_warned_of,
+         a_collation_that_selects_other_spellings_is_warned_of, what_the_collation_ranks_first_stays,
          files_go_and_come_back_with_their_chunks, a_file_that_changes_after_the_plan_keeps_its_chunks,
          files_are_whole_whenever_a_purge_ends, a_file_is_restored_and_in_conflict_as_a_whole,
          a_stop_between_the_two_deletes_strands_no_chunks, old_chunks_never_join_a_newer_file,

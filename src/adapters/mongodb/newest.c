@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* "keep_newest". No query can say it, so the query selects all candidates, and each batch leaves
  * out those that are among their parent's newest at that moment. _id breaks ties. Documents that
- * are newer than all at planning do not count. Runs on the handle's thread. */
+ * are newer than all at planning do not count. Text is ranked by its bytes, but a document also
+ * stays if the collection's collation would keep it. Runs on the handle's thread. */
 #include <string.h>
 
 #include "adapters/mongodb/select_private.h"
@@ -15,6 +16,7 @@ struct mongodb_newest {
     struct dr_arena *arena;
     const struct dr_newest *rule;
     bson_t *among;
+    bool has_collation;
     struct parent {
         bson_t *query;
         bson_t *last; /* the oldest document that it keeps; NULL: it has too few */
@@ -22,6 +24,34 @@ struct mongodb_newest {
 };
 
 /* ---- planning ---- */
+
+/* A sharded collection is always compared exactly. */
+static enum dr_code read_collation(struct mongodb_store *s, bool *has_one_out, struct dr_err *err)
+{
+    DR_AUTO(bson) bson_t *listed = NULL;
+    DR_TRY(s->coll.kind == MONGODB_SHARDED || !s->coll.is_there
+               ? DR_OK
+               : mongodb_read_definition(s, &listed, NULL, err));
+    *has_one_out = listed != NULL && bson_has_field(listed, "options.collation");
+    return DR_OK;
+}
+
+static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_sample *by,
+                                  struct dr_err *err)
+{
+    const char *field = c->age->newest.by;
+    const uint32_t texts = by->count[MONGODB_IS_TEXT], dates = by->count[MONGODB_IS_DATE];
+    bool has_collation = false;
+    DR_TRY(texts > 0 ? read_collation(c->s, &has_collation, err) : DR_OK);
+    const char *why = (texts > 0 && texts < by->total) || (dates > 0 && dates < by->total)
+                          ? "has several types, and only the one that sorts last is ranked"
+                      : has_collation ? "is text, and a document stays if either its bytes or the "
+                                        "collation put it among the newest"
+                                      : NULL;
+    return why == NULL ? DR_OK
+                       : dr_json_set(c->facts, "warning",
+                                     json_sprintf("%s of %s %s", field, c->s->coll.ns, why), err);
+}
 
 static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
 {
@@ -41,6 +71,7 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
         if (sample.total == 0 && !sample.is_empty && !sample.is_partial) {
             DR_TRY(mongodb_scope_lacks(c, field, err));
         }
+        DR_TRY(i == rule->per_count ? warn_of_order(c, &sample, err) : DR_OK);
         is_indexed = is_indexed || sample.is_empty;
         if (!is_indexed && (i < rule->per_count || i == 0)) {
             DR_TRY(mongodb_is_indexed(c->s, field, &is_indexed, err));
@@ -166,7 +197,7 @@ void mongodb_newest_destroy(struct mongodb_newest *n)
     dr_free(n);
 }
 
-enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_range *r,
+enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range *r,
                                  struct mongodb_newest **out, struct dr_err *err)
 {
     struct dr_age *age = NULL;
@@ -184,6 +215,7 @@ enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_
         return dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
     }
     n->rule = &age->newest;
+    DR_TRY(read_collation(s, &n->has_collation, err));
     return mongodb_filter_from_json(among, &n->among, err);
 }
 
@@ -223,6 +255,32 @@ static int compare_field(const bson_t *a, const bson_t *b, const char *field)
                : 0;
 }
 
+/* Only the server can compare text by a collation, so it is asked for enough newer documents. */
+static enum dr_code ask_collation(struct mongodb_store *s, const struct mongodb_newest *n,
+                                  const struct parent *p, const bson_t *doc, bool *is_kept_out,
+                                  struct dr_err *err)
+{
+    const char *by = n->rule->by;
+    bson_iter_t value, id;
+    if (!mongodb_find_path(doc, by, &value) || !mongodb_find_path(doc, "_id", &id) ||
+        !(BSON_ITER_HOLDS_UTF8(&value) ||
+          (BSON_ITER_HOLDS_UTF8(&id) && compare_field(doc, p->last, by) == 0))) {
+        return DR_OK;
+    }
+    DR_AUTO(bson)
+    bson_t *newer =
+        BCON_NEW("$and", "[", BCON_DOCUMENT(p->query), BCON_DOCUMENT(n->among), "]", by, "{",
+                 "$gte", BCON_ITER(&value), "}", "$or", "[", "{", by, "{", "$gt", BCON_ITER(&value),
+                 "}", "}", "{", "_id", "{", "$gt", BCON_ITER(&id), "}", "}", "]");
+    DR_AUTO(bson)
+    bson_t *opts = BCON_NEW("skip", BCON_INT64((int64_t)n->rule->count - 1), "projection", "{",
+                            "_id", BCON_INT32(1), "}");
+    DR_AUTO(bson) bson_t *found = NULL;
+    DR_TRY(mongodb_find_one(s, s->coll.database, s->coll.name, newer, opts, &found, err));
+    *is_kept_out = found == NULL;
+    return DR_OK;
+}
+
 enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
                                   const bson_t *doc, bool *is_kept_out, struct dr_err *err)
 {
@@ -233,5 +291,7 @@ enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest
         const int order = compare_field(doc, p->last, n->rule->by);
         *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;
     }
-    return DR_OK;
+    return p != NULL && !*is_kept_out && n->has_collation
+               ? ask_collation(s, n, p, doc, is_kept_out, err)
+               : DR_OK;
 }

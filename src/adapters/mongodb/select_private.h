@@ -112,7 +112,7 @@ DR_MUST enum dr_code mongodb_newest_count(struct mongodb_store *s, const struct 
                                           const json_t *among, const bson_t *query, bson_t *reply,
                                           struct dr_err *err);
 /* For one batch of s->coll. *out is NULL without "keep_newest"; destroy it after a failure too. */
-DR_MUST enum dr_code mongodb_newest_open(const struct mongodb_store *s, const struct dr_range *r,
+DR_MUST enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range *r,
                                          struct mongodb_newest **out, struct dr_err *err);
 /* `n` may be NULL, and then keeps nothing. */
 DR_MUST enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest *n,
