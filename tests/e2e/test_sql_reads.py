@@ -329,6 +329,23 @@ def rows_are_ranked_as_their_types_sort(db):
             same(db.rows("sorted", columns="n"), kept, (per, columns))
 
 
+@case("mysql", long=INNODB)
+def the_repeated_hour_is_ranked_and_walked_without_help_from_an_index(db):
+    db.load_zone("Europe/Berlin")
+    stamp = "TIMESTAMP '2021-10-30 23:30:00' + INTERVAL 10 * (n DIV 4) MINUTE"
+    zoned = "--where", "n > 0", "--where-timezone", "Europe/Berlin", "--allow-scan", "--batch-max", "7"
+    for key, more in (["a", "at", "n"], ()), (["n"], ("--older-than", "1d", "--field", "at")):
+        create(db, "repeated", f"n int, a int, at timestamp NOT NULL, PRIMARY KEY ({', '.join(key)})",
+               f"n, n % 2, {stamp}", 56, "n")
+        kept = find_kept(db, "repeated", 5, ["a"], key)
+        purge(db, "repeated", *newest(5, "a"), *zoned, *more)
+        same(db.rows("repeated", columns="n"), kept, key)
+    create(db, "repeated", "n int PRIMARY KEY, a timestamp NULL, at int",
+           "n, TIMESTAMP '2021-10-31 00:30:00' + INTERVAL n % 2 HOUR, n", 8, "n")
+    purge(db, "repeated", *newest(1, "a"), *zoned)
+    same(db.rows("repeated", "n > 6", columns="n"), ["7", "8"])
+
+
 @case("postgres")
 def a_subquery_that_selects_more_than_expected_is_counted_against_the_whole_table(db):
     """By the statistics, the subquery finds one tenant."""

@@ -303,10 +303,16 @@ void sql_store_add_selection(struct dr_sql_script *q, const struct sql_store_wal
     dr_sql_legal_add(&w->table->legal, &q->text, is_first);
 }
 
+/* Beside a subquery, MySQL may sort a TIMESTAMP by its local time, and the walk then passes over
+ * rows. A slice has no second pass to find them, but it is small enough to be sorted. */
 void sql_store_add_order(struct dr_sql_script *q, const struct sql_store_walk *w, bool is_down)
 {
     for (uint32_t i = 0; i < w->ref_count; i++) {
-        dr_str_addf(&q->text, "%s%s%s", i == 0 ? " ORDER BY " : ", ", sql_store_ref(w, i)->quoted,
+        const struct sql_store_column *c = sql_store_ref(w, i);
+        const bool is_by_seconds = w->spec.is_slice && sql_store_is_shifted(q, c) &&
+                                   dr_sqldb_info(q->db)->is_mysql && sql_store_has_subquery(w);
+        dr_str_add(&q->text, i == 0 ? " ORDER BY " : ", ");
+        dr_str_addf(&q->text, is_by_seconds ? "UNIX_TIMESTAMP(%s)%s" : "%s%s", c->quoted,
                     is_down ? " DESC" : "");
     }
 }

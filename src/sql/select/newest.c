@@ -87,35 +87,35 @@ static void add_aliases(const char *infix, uint32_t from, uint32_t upto, struct 
     }
 }
 
-/* Like add_parts, but `by` and the key in a form that compares as they sort. MariaDB and MySQL sort
- * some types by number, but compare them as texts or local times. */
+/* Like add_parts, in a form that compares and sorts as an index does. MariaDB and MySQL compare
+ * some types as texts or local times, and MySQL also sorts a TIMESTAMP so in some queries. */
 static void add_comparable(const struct selection_ranking *r, uint32_t from, uint32_t upto,
-                           struct dr_str *out)
+                           const char *suffix, struct dr_str *out)
 {
     const char *table = r->table->quoted;
+    const bool may_differ = r->table->dialect == DR_SQL_MARIADB;
     for (uint32_t i = from; i < upto; i++) {
         const char *name = r->part[i]->quoted, *type = r->part[i]->base_type;
-        const bool may_differ = r->table->dialect == DR_SQL_MARIADB && i >= r->by;
         dr_str_add(out, i > from ? ", " : "");
         if (may_differ && dr_is_listed(type, "enum set bit")) {
-            dr_str_addf(out, "CAST(%s.%s AS UNSIGNED)", table, name);
+            dr_str_addf(out, "CAST(%s.%s AS UNSIGNED)%s", table, name, suffix);
         } else if (may_differ && r->has_zone && dr_is_listed(type, "timestamp")) {
             /* The zero date has no seconds. */
-            dr_str_addf(out, "COALESCE(UNIX_TIMESTAMP(%s.%s), %s.%s + 0)", table, name, table,
-                        name);
+            dr_str_addf(out, "COALESCE(UNIX_TIMESTAMP(%s.%s), %s.%s + 0)%s", table, name, table,
+                        name, suffix);
         } else {
-            add_parts(r, i, i + 1, "", out);
+            add_parts(r, i, i + 1, suffix, out);
         }
     }
 }
 
-/* Begins a query for the columns, as they are or to be compared. */
+/* Begins a query for the columns, as they are or to be compared. A parent is looked up as it is. */
 static void add_columns(const struct selection_ranking *r, bool is_compared, struct dr_str *out)
 {
     for (uint32_t i = 0; i < r->count; i++) {
         dr_str_add(out, i > 0 ? ", " : "(SELECT ");
-        if (is_compared) {
-            add_comparable(r, i, i + 1, out);
+        if (is_compared && i >= r->by) {
+            add_comparable(r, i, i + 1, "", out);
         } else {
             dr_str_add(out, r->part[i]->quoted);
         }
@@ -151,8 +151,7 @@ static void add_cutoff(const struct selection_ranking *r, uint32_t part, const c
     dr_str_add(out, "(SELECT drover_value FROM ");
     add_columns(r, false, out);
     dr_str_add(out, ", ");
-    add_comparable(r, part, part + 1, out);
-    dr_str_add(out, " AS drover_value");
+    add_comparable(r, part, part + 1, " AS drover_value", out);
     add_source(r, out);
     for (uint32_t i = 0; i < r->by; i++) {
         dr_str_addf(out, "drover_%" PRIu32 " = ", i);
@@ -177,12 +176,11 @@ static void add_comparison(const struct selection_ranking *r, struct dr_str *out
 {
     for (int i = 0; i < 2; i++) {
         dr_str_add(out, i == 0 ? "(" : " OR ");
-        add_comparable(r, r->by, r->by + 1, out);
-        dr_str_add(out, i == 0 ? " < " : " = ");
+        add_comparable(r, r->by, r->by + 1, i == 0 ? " < " : " = ", out);
         add_cutoff(r, r->by, NULL, out);
     }
     dr_str_add(out, " AND (");
-    add_comparable(r, r->by + 1, r->count, out);
+    add_comparable(r, r->by + 1, r->count, "", out);
     for (uint32_t i = r->by + 1; i < r->count; i++) {
         dr_str_add(out, i == r->by + 1 ? ") < (" : ", ");
         add_cutoff(r, i, NULL, out);
@@ -208,7 +206,7 @@ static void add_cutoffs(const struct selection_ranking *r, const char *keys, str
     dr_str_add(out, ", row_number() OVER (PARTITION BY ");
     add_parts(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
-    add_parts(r, r->by, r->by + 1, " DESC", out);
+    add_comparable(r, r->by, r->by + 1, " DESC", out);
     dr_str_addf(out,
                 ") AS drover_place FROM %s WHERE %s AND %s IS NOT NULL) drover_slice LIMIT %d) "
                 "drover_cut LIMIT %d)",
@@ -226,7 +224,9 @@ void selection_add_outranked(const struct selection_ranking *r, const char *keys
         return;
     }
     dr_str_add(out, "((");
-    add_comparable(r, 0, r->count, out);
+    add_parts(r, 0, r->by, "", out);
+    dr_str_add(out, ", ");
+    add_comparable(r, r->by, r->count, "", out);
     /* When MySQL 8.4 looks a row up in a derived table, it forgets the subquery's WHERE, so there
      * that goes into a table of its own. */
     dr_str_add(out, r->is_mysql ? ") IN (SELECT * FROM (SELECT " : ") IN (SELECT ");
@@ -275,9 +275,9 @@ void selection_add_ranked_query(const struct selection_ranking *r, const char *r
     add_columns(r, false, out);
     dr_str_addf(out, ", %s, (%s) IS TRUE AS drover_due, row_number() OVER (%s", reads, due,
                 r->by > 0 ? "PARTITION BY " : "");
-    add_parts(r, 0, r->by, "", out);
+    add_comparable(r, 0, r->by, "", out);
     dr_str_add(out, " ORDER BY ");
-    add_parts(r, r->by, r->count, " DESC", out);
+    add_comparable(r, r->by, r->count, " DESC", out);
     dr_str_add(out, ") AS drover_rank");
     add_source(&sent, out);
     dr_str_addf(out, "drover_rank > %" PRIu64 " AND drover_due ORDER BY ", r->kept);
