@@ -176,7 +176,8 @@ def test_a_part_of_a_table_without_a_key_is_archived_as_it_is_deleted(site):
     before = site.sql(query)
     for fault in "", "family.other_rows=error,":
         site.forget()
-        site.purge(*LEFT, "--batch-max", "5", code=KILLED, DROVER_FAULT=f"{fault}family.committed@2=kill")
+        site.purge(*LEFT, "--batch-min", "5", "--batch-max", "5", code=KILLED,
+                   DROVER_FAULT=f"{fault}family.committed@2=kill")
         same(len(site.sql(query)), 7)
         site.drover(*GO_ON)
         same(site.numbers("SELECT u FROM log"), [2])
