@@ -168,6 +168,21 @@ def batches_are_sent_ahead_but_erased_only_when_acknowledged(db):
     assert db.rows(table) == sorted(whole)
 
 
+@case("postgres", long=SERVERS)
+def batches_that_are_sent_ahead_do_not_end_at_the_count_of_the_plan(db):
+    """Two due rows lie far behind the others, and more become due after the plan."""
+    table, _ = begin(db)
+    db.sql(f"DELETE FROM {table}; ALTER TABLE {table} ADD at int; CREATE INDEX {table}_at ON {table} (at);"
+           f"INSERT INTO {table} SELECT seq, 'x', CASE WHEN seq IN (700, 900) THEN 1 ELSE seq END"
+           f" FROM {db.series(900)};")
+    db.purge(table, "at <= 400", fault="erase.after@1=kill", code=KILLED)
+    db.sql(f"UPDATE {table} SET at = 1 WHERE id BETWEEN 750 AND 899;")
+    db.drover("run", "1")
+    assert db.number(f"SELECT count(*) FROM {table}") == 348
+    roll_back_elsewhere(db)
+    assert db.number(f"SELECT count(*) FROM {table}") == 900
+
+
 @case("sqlite", long=ALL)
 def an_absent_bucket_is_a_brake_and_lost_replies_lose_nothing(db):
     table, whole = begin(db)
