@@ -85,7 +85,8 @@ def the_dump_is_the_same_afterwards(site):
         site.ask(erase)
         site.drover.must(*job)
     must(dump(site) == before, f"differences: {set(dump(site)) ^ set(before)}")
-    must("does not keep" not in site.drover.run("report", 3)[1], "the report lists a loss")
+    report = site.drover.run("report", 3)[1]
+    must("does not keep" not in report, report)
 
 
 def later_indexes_lose_no_rows(site):

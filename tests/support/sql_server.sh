@@ -254,7 +254,7 @@ fill_postgres() { # dir
         -p "$(cat "$1/port")" -U postgres -d postgres <<SQL
 ALTER ROLE postgres PASSWORD '$stored';
 CREATE ROLE drover LOGIN PASSWORD '$stored' IN ROLE pg_monitor;
-CREATE DATABASE drover OWNER drover;
+CREATE DATABASE drover OWNER drover OID 16385; -- the same in every version: the released data folders name it
 SQL
 }
 
