@@ -68,7 +68,7 @@ SELECT member, line FROM (
         (CASE WHEN own_default IS DISTINCT FROM top_default AND attgenerated = '' THEN COALESCE('SET DEFAULT ' || own_default, 'DROP DEFAULT') END),
         (CASE WHEN attnotnull AND NOT top_not_null THEN 'SET NOT NULL' END),
         (CASE WHEN attstattarget >= 0 THEN 'SET STATISTICS ' || attstattarget END),
-        ('SET (' || array_to_string(attoptions, ', ') || ')'),
+        ('SET (' || (SELECT string_agg(o, ', ') FROM unnest(attoptions) o WHERE o ~ '^n_distinct') || ')'),
         (CASE attstorage WHEN top_storage THEN NULL WHEN 'p' THEN 'SET STORAGE PLAIN' WHEN 'e' THEN 'SET STORAGE EXTERNAL'
                          WHEN 'm' THEN 'SET STORAGE MAIN' ELSE 'SET STORAGE EXTENDED' END),
         (CASE to_jsonb(col) ->> 'attcompression' WHEN 'p' THEN 'SET COMPRESSION pglz' WHEN 'l' THEN 'SET COMPRESSION lz4' END)) v(change)
