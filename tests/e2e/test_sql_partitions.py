@@ -276,7 +276,7 @@ def a_partition_comes_back_with_all_that_was_its_own(db):
         ALTER TABLE {p1} ADD CONSTRAINT small CHECK (id < 999), ADD UNIQUE (id),
             ALTER v SET DEFAULT 'it''s \\', ALTER v SET NOT NULL,
             ALTER v SET STATISTICS 7, SET (fillfactor = 70), REPLICA IDENTITY FULL, CLUSTER ON {p1}_pkey,
-            OWNER TO keeper;
+            ALTER v SET (n_distinct = 3), OWNER TO keeper;
         COMMENT ON TABLE {p1} IS 'old'; COMMENT ON COLUMN {p1}.v IS 'why?';
         COMMENT ON CONSTRAINT small ON {p1} IS 'few';
         CREATE FUNCTION unchanged() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END';
