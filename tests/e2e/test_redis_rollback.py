@@ -224,10 +224,11 @@ def a_big_string_among_counters_is_not_read_whole(site):
     server("SET", key("big"), noise(3000000))
     before = server.contents()
     server.many([("CONFIG", "SET", "slowlog-log-slower-than", 0), ("CONFIG", "SET", "slowlog-max-len", 10000)])
+    server("SLOWLOG", "RESET")  # on a busy machine it has the GET of contents()
     site.purge(server.url)
     assert site.rollback() == (51, 0, 0)
     commands = {entry[3][0] for entry in server("SLOWLOG", "GET", -1) if key("big").encode() in entry[3]}
-    assert b"GETRANGE" in commands and not commands & {b"MGET", b"GET", b"SET", b"EVAL"}
+    assert b"GETRANGE" in commands and not commands & {b"MGET", b"GET", b"SET", b"EVAL"}, commands
     assert server.contents() == before
 
 
