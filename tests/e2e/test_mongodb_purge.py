@@ -260,6 +260,9 @@ def a_collation_that_selects_other_spellings_is_warned_of(site):
         site.fill(f"c{strength}", [{"t": t} for t in ("aB3x", "Ab3X", "other")], "t")
     plan = site.drover.run(*site.words("--tenant-field", "t=aB3x", "--dry-run")).stdout
     assert "collation of app.c2" in plan and "collation of app.c3" not in plan, plan
+    ranked = "--collection", "c2", "--keep-newest", "1", "--newest-by", "t"
+    plan = site.drover.run(*site.words("--tenant-field", "t=aB3x", *ranked, "--dry-run")).stdout
+    assert plan.count("collation of app.c2") == 1 and "t of app.c2 is text" in plan, plan
 
 
 def fill_files(site):

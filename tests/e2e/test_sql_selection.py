@@ -234,6 +234,16 @@ def files_are_read_as_spreadsheets_save_them(db):
     assert count(db, "sheet") == 9
 
 
+@case("sqlite")
+def one_warning_about_a_list_does_not_hide_another(db):
+    db.fill("doubted", "id integer PRIMARY KEY", "n", 9)
+    rounded = "".join(f"{10 ** 17 + n * 1000}\n" for n in range(1, 30))
+    for warning, content in (("heading", f"Number\n{rounded}"),
+                             ("skipped", "id,name\n,nobody\n" + rounded.replace("\n", ",x\n"))):
+        said = purge_listed(db, "doubted", content)
+        assert warning in said and "rounded" in said, said
+
+
 @case(*ALL)
 def listed_keys_stay_text_and_may_have_several_columns(db):
     db.sql("CREATE TABLE named (name varchar(20), id int, PRIMARY KEY (name, id));"

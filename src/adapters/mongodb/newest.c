@@ -16,7 +16,7 @@ struct mongodb_newest {
     struct dr_arena *arena;
     const struct dr_newest *rule;
     bson_t *among;
-    bool has_collation;
+    bson_t *collation; /* or NULL */
     struct parent {
         bson_t *query;
         bson_t *last; /* the oldest document that it keeps; NULL: it has too few */
@@ -25,32 +25,22 @@ struct mongodb_newest {
 
 /* ---- planning ---- */
 
-/* A sharded collection is always compared exactly. */
-static enum dr_code read_collation(struct mongodb_store *s, bool *has_one_out, struct dr_err *err)
-{
-    DR_AUTO(bson) bson_t *listed = NULL;
-    DR_TRY(s->coll.kind == MONGODB_SHARDED || !s->coll.is_there
-               ? DR_OK
-               : mongodb_read_definition(s, &listed, NULL, err));
-    *has_one_out = listed != NULL && bson_has_field(listed, "options.collation");
-    return DR_OK;
-}
-
 static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_sample *by,
                                   struct dr_err *err)
 {
     const char *field = c->age->newest.by;
     const uint32_t texts = by->count[MONGODB_IS_TEXT], dates = by->count[MONGODB_IS_DATE];
-    bool has_collation = false;
-    DR_TRY(texts > 0 ? read_collation(c->s, &has_collation, err) : DR_OK);
+    DR_AUTO(bson) bson_t *collation = NULL;
+    DR_TRY(texts > 0 ? mongodb_read_collation(c->s, &collation, err) : DR_OK);
     const char *why = (texts > 0 && texts < by->total) || (dates > 0 && dates < by->total)
                           ? "has several types, and only the one that sorts last is ranked"
-                      : has_collation ? "is text, and a document stays if either its bytes or the "
-                                        "collation put it among the newest"
-                                      : NULL;
-    return why == NULL ? DR_OK
-                       : dr_json_set(c->facts, "warning",
-                                     json_sprintf("%s of %s %s", field, c->s->coll.ns, why), err);
+                      : collation != NULL
+                          ? "is text, and a document stays if either its bytes or the "
+                            "collation put it among the newest"
+                          : NULL;
+    return why == NULL
+               ? DR_OK
+               : mongodb_scope_warn(c, json_sprintf("%s of %s %s", field, c->s->coll.ns, why), err);
 }
 
 static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
@@ -193,6 +183,7 @@ void mongodb_newest_destroy(struct mongodb_newest *n)
         bson_destroy(n->parent[i].last);
     }
     bson_destroy(n->among);
+    bson_destroy(n->collation);
     dr_arena_destroy(n->arena);
     dr_free(n);
 }
@@ -215,7 +206,7 @@ enum dr_code mongodb_newest_open(struct mongodb_store *s, const struct dr_range 
         return dr_fail(err, DR_CORRUPT, "the stored job does not say which documents to rank");
     }
     n->rule = &age->newest;
-    DR_TRY(read_collation(s, &n->has_collation, err));
+    DR_TRY(mongodb_read_collation(s, &n->collation, err));
     return mongodb_filter_from_json(among, &n->among, err);
 }
 
@@ -291,7 +282,7 @@ enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongodb_newest
         const int order = compare_field(doc, p->last, n->rule->by);
         *is_kept_out = (order != 0 ? order : compare_field(doc, p->last, "_id")) >= 0;
     }
-    return p != NULL && !*is_kept_out && n->has_collation
+    return p != NULL && !*is_kept_out && n->collation != NULL
                ? ask_collation(s, n, p, doc, is_kept_out, err)
                : DR_OK;
 }

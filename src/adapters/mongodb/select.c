@@ -46,6 +46,24 @@ enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr
     return append_to(c->facts, "notes", text, err);
 }
 
+enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *text, struct dr_err *err)
+{
+    return append_to(c->facts, "warnings", text, err);
+}
+
+enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struct dr_err *err)
+{
+    DR_AUTO(bson) bson_t *listed = NULL;
+    bson_t collation;
+    *out = NULL;
+    if (s->coll.kind != MONGODB_SHARDED && s->coll.is_there) {
+        DR_TRY(mongodb_read_definition(s, &listed, NULL, err));
+        *out = mongodb_document(listed, "options.collation", &collation) ? bson_copy(&collation)
+                                                                         : NULL;
+    }
+    return DR_OK;
+}
+
 static bool is_policy(const json_t *job)
 {
     return dr_json_get_flag(job, "is_policy");
@@ -59,7 +77,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
     if (!is_policy(c->job)) {
         return dr_fail(err, why.code, "%s", why.msg);
     }
-    return dr_json_set(c->facts, "warning", json_string(why.msg), err);
+    return mongodb_scope_warn(c, json_string(why.msg), err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */
@@ -219,7 +237,8 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
         return DR_OK;
     }
     if (!c->is_there && is_policy(w->job)) { /* the first write creates it */
-        json_t *facts = json_pack("{s:s+}", "warning", ns, " does not exist yet; check the name");
+        json_t *facts =
+            json_pack("{s:[s+]}", "warnings", ns, " does not exist yet; check the name");
         w->fitting++;
         return dr_json_set(w->facts, name, facts, err);
     }

@@ -40,11 +40,16 @@ struct mongodb_scope {
     int64_t now_s;
     bool is_named;         /* the job names the collection */
     json_t *query;         /* grows by each condition */
-    json_t *facts;         /* for the plan: "where", "age", "notes", "among", "warning" */
+    json_t *facts;         /* for the plan: "where", "age", "notes", "among", "warnings" */
     const json_t *unshown; /* a term of its $and that is too long for the plan, or NULL */
     bool is_left_out;      /* it lacks the tenant's field */
     bool is_misfit;        /* the tenant's value cannot have the type of its field */
 };
+/* Takes `text`. */
+DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *text, struct dr_err *err);
+/* That of s->coll, or NULL. A sharded collection is always compared exactly, and so has none. */
+DR_MUST enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out,
+                                            struct dr_err *err);
 /* No document has the field. That is refused, except for a policy, which may have deleted them. */
 DR_MUST enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field,
                                          struct dr_err *err);

@@ -63,27 +63,22 @@ static enum dr_code leave_out(struct mongodb_scope *c, const char *field,
                                     err);
 }
 
-/* A sharded collection is always compared exactly. */
 enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mongodb_sample *sample,
                                        struct dr_err *err)
 {
-    bson_t *listed = NULL, collation;
+    DR_AUTO(bson) bson_t *collation = NULL;
     double strength = 0;
-    if (sample->count[MONGODB_IS_TEXT] == 0 || c->s->coll.kind == MONGODB_SHARDED) {
-        return DR_OK;
-    }
-    enum dr_code rc = mongodb_read_definition(c->s, &listed, NULL, err);
-    if (rc == DR_OK && mongodb_document(listed, "options.collation", &collation) &&
-        ((mongodb_number(&collation, "strength", &strength) && strength <= 2) ||
-         mongodb_is_true(&collation, "numericOrdering") ||
-         strcmp(mongodb_text(&collation, "alternate"), "shifted") == 0)) {
+    DR_TRY(sample->count[MONGODB_IS_TEXT] > 0 ? mongodb_read_collation(c->s, &collation, err)
+                                              : DR_OK);
+    if (collation != NULL && ((mongodb_number(collation, "strength", &strength) && strength <= 2) ||
+                              mongodb_is_true(collation, "numericOrdering") ||
+                              strcmp(mongodb_text(collation, "alternate"), "shifted") == 0)) {
         json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
                                     "tenant's value also selects other spellings",
                                     c->s->coll.ns);
-        rc = dr_json_set(c->facts, "warning", text, err);
+        return mongodb_scope_warn(c, text, err);
     }
-    bson_destroy(listed);
-    return rc;
+    return DR_OK;
 }
 
 enum dr_code mongodb_scope_tenant(struct mongodb_scope *c, struct dr_err *err)

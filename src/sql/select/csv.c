@@ -109,10 +109,9 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
     *is_skipped_out = has_letters && !is_key_row(c) &&
                       strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
     if (*is_skipped_out && l->heading[0] == NULL) {
-        l->warning = dr_arena_printf(
+        l->warning[DR_SQL_WARNS_OF_HEADING] = dr_arena_printf(
             l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
             dr_csv_cell(&c->row, 0), l->column[0]->name);
-        return DR_OK;
     }
     return DR_OK;
 }
@@ -170,10 +169,9 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
         cell[k] = dr_csv_cell(&c->row, c->position[k]);
         is_empty = is_empty && *cell[k] == '\0';
     }
-    if (is_empty && l->warning == NULL) {
-        l->warning = dr_arena_printf(
+    if (is_empty && l->warning[DR_SQL_WARNS_OF_EMPTY_KEYS] == NULL) {
+        l->warning[DR_SQL_WARNS_OF_EMPTY_KEYS] = dr_arena_printf(
             l->arena, "rows of the list without a key are skipped, first in line %zu", c->row.line);
-        return DR_OK;
     }
     /* Files that were joined repeat their header. */
     const bool is_repeated =

@@ -260,8 +260,9 @@ enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_s
     }
     l->literal_count = kept;
     if (l->long_count >= ROUND_IDS_MIN && l->round_count == l->long_count) {
-        l->warning = "all listed ids have only zeros after their 15th digit; a spreadsheet may "
-                     "have rounded them";
+        l->warning[DR_SQL_WARNS_OF_ROUNDING] =
+            "all listed ids have only zeros after their 15th digit; a spreadsheet may "
+            "have rounded them";
     }
     return DR_OK;
 }

@@ -105,6 +105,16 @@ struct dr_sql_selection {
     bool pins_values; /* such a slice names a row only while it is unchanged */
 };
 
+/* Each kind of warning has a place of its own, so that none hides another. */
+enum dr_sql_warning {
+    DR_SQL_WARNS_OF_CONVERSION,
+    DR_SQL_WARNS_OF_REPEATED_HOUR,
+    DR_SQL_WARNS_OF_HEADING,
+    DR_SQL_WARNS_OF_EMPTY_KEYS,
+    DR_SQL_WARNS_OF_ROUNDING,
+    DR_SQL_WARNING_KINDS
+};
+
 /* All texts live in the arena. */
 struct dr_sql_fixed {
     const char *why;          /* the keys were fixed; NULL: they need not be, and nothing was */
@@ -116,8 +126,8 @@ struct dr_sql_fixed {
     const char *asked_again;  /* the part of the expression that each slice repeats, or NULL */
     const char *watched;      /* columns whose change spares a row, or NULL */
     bool has_key;             /* the slices name rows by a key, or by SQLite's rowid */
-    const char *key[DR_KEY_PARTS_MAX + 1]; /* the key's columns; ends with NULL */
-    const char *warning;                   /* or NULL */
+    const char *key[DR_KEY_PARTS_MAX + 1];     /* the key's columns; ends with NULL */
+    const char *warning[DR_SQL_WARNING_KINDS]; /* each may be NULL */
 };
 
 /* Fixes the keys if there is a list, or if the expression could select other rows while the purge

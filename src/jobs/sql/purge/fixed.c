@@ -273,7 +273,8 @@ static enum dr_code examine_on_shard(const struct dr_request *r, const struct dr
                        "with IN (...) instead",
                        r->target, details.fixed.why);
     }
-    ((struct dr_sql_purge *)r->details)->fixed.warning = details.fixed.warning;
+    memcpy(((struct dr_sql_purge *)r->details)->fixed.warning, details.fixed.warning,
+           sizeof details.fixed.warning);
     return rc;
 }
 
@@ -307,21 +308,28 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
 
 /* ---- the plan ---- */
 
+static void warn_of_each(struct dr_request *r, const char *const *text, size_t count,
+                         struct dr_err *err)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (text[i] != NULL) {
+            dr_request_warn(r, err, "%s", text[i]);
+        }
+    }
+}
+
 enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_survey *s,
                                         struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
     const char *warnings[] = {dr_json_get_text(json_object_get(r->json, "moment"), "warning"),
-                              p->fixed.warning, p->age.warning, p->age.tenant_warning,
+                              p->age.warning, p->age.tenant_warning,
                               p->fixed.why != NULL && p->key_count > 0
                                   ? "fixed keys are deleted in the order of the table's own key"
                                   : NULL};
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
-    for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++) {
-        if (warnings[i] != NULL) {
-            dr_request_warn(r, err, "%s", warnings[i]);
-        }
-    }
+    warn_of_each(r, p->fixed.warning, DR_SQL_WARNING_KINDS, err);
+    warn_of_each(r, warnings, sizeof warnings / sizeof warnings[0], err);
     if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.rows < p->fixed.listed) {
         dr_request_warn(r, err, "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
                         p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
