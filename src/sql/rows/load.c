@@ -403,7 +403,7 @@ static void clear_mention(const struct dr_sql_part *part, const json_t *mention)
     }
 }
 
-void sql_rows_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
+void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore)
 {
     json_t *mentions = restore != NULL ? restore->mentions : NULL;
     const char *name;
@@ -430,7 +430,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
-        sql_rows_clear_mentions(t->part, load->restore);
+        dr_sql_clear_mentions(t->part, load->restore);
         sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;

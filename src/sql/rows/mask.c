@@ -116,7 +116,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     if (is_undo && has_rows) {
         const struct dr_sql_part archived = {
             .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
-        sql_rows_clear_mentions(&archived, restore);
+        dr_sql_clear_mentions(&archived, restore);
     }
     m->row = has_rows ? sql_rows_alloc(r, b->batch->count, sizeof *m->row) : NULL;
     struct sql_list items = {sql_rows_alloc(r, b->batch->count, sizeof(struct sql_item *)), 0};

@@ -95,6 +95,8 @@ struct dr_sql_part {
     struct dr_sql_row *row;
     size_t row_count;
 };
+/* Applies restore->mentions to the archived values, as a load does. `restore` may be NULL. */
+void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
 
 struct dr_sql_load {
     /* Best with parents first. Rows may refer to each other in any order and in cycles, within a

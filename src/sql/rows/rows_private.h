@@ -439,11 +439,6 @@ void sql_rows_repair_relatives(struct sql_run *r, struct sql_watch *first);
 
 void sql_rows_advance_sequences(struct sql_run *r, const struct sql_target *t);
 
-/* ---- load.c ---- */
-
-/* Applies restore->mentions to the archived values. `restore` may be NULL. */
-void sql_rows_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
-
 /* ---- sweep.c ---- */
 
 /* Writes the items that the server takes, and rejects the others. Returns how many it wrote. */

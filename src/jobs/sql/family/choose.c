@@ -366,10 +366,6 @@ static void leave_out_erased(struct family_run *r, uint64_t progress)
 {
     struct family_chosen *c = &r->chosen;
     size_t known = SIZE_MAX;
-    if (family_ok(&r->db)) {
-        r->db.x.rc = dr_erasure_find_left_out(r->env, r->lease, &c->erased, &r->db.err);
-        r->restorer.restore.mentions = r->env->undo->restore.mentions;
-    }
     while (family_ok(&r->db) && c->erased.frame_count > 0 && known != c->erased_parents.count) {
         known = c->erased_parents.count;
         c->progress = progress;
@@ -385,6 +381,10 @@ void family_choose(struct family_run *r)
 {
     const uint64_t progress =
         r->walk.state == NULL ? UINT64_MAX : family_state_progress(r->walk.state);
+    if (family_ok(&r->db)) {
+        r->db.x.rc = dr_erasure_find_left_out(r->env, r->lease, &r->chosen.erased, &r->db.err);
+        r->restorer.restore.mentions = r->env->undo->restore.mentions;
+    }
     if (choice_of(r) != NULL) {
         r->restorer.schema = choice_of(r)->aim.schema;
         spread(r);

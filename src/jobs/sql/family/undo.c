@@ -93,7 +93,13 @@ struct family_sections family_frame_sections(struct family_run *r, const struct 
         }
     }
     for (size_t i = 0; i < all.count; i++) {
-        family_section_link(&r->restorer, &all.at[i], links);
+        struct family_section *s = &all.at[i];
+        family_section_link(&r->restorer, s, links);
+        /* Without its mention of an erased person, a row no longer depends on that person's. */
+        if (s->reset == NULL) {
+            dr_sql_clear_mentions(&(struct dr_sql_part){&s->shape, s->row, s->count},
+                                  &r->restorer.restore);
+        }
     }
     return all;
 }
