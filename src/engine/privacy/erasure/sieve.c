@@ -22,6 +22,7 @@ struct sieve {
     struct dr_queue *queue;
     const struct dr_op *op; /* while it is loaded; or NULL */
     struct erasure_origin origin;
+    struct erasure_returns returns;
     struct erasure_marks *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
     bool needs_trace, is_rollback;
@@ -44,6 +45,7 @@ static void destroy(void *arg)
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
         json_decref(s->files);
+        json_decref(s->returns.missed);
         dr_str_fini(&s->shared.first);
         dr_str_fini(&s->mentioning.first);
         dr_str_fini(&s->bson);
@@ -131,6 +133,8 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     struct sieve *s = dr_malloc(sizeof *s);
     *out = NULL;
     *s = wanted;
+    s->returns.queue = s->queue;
+    s->returns.op = s->op != NULL ? *s->op : s->returns.op;
     const enum dr_code rc = load_traced_marks(s, &is_any, err);
     if (rc == DR_OK && is_any) {
         *out = s;
@@ -325,8 +329,9 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
 {
     struct erasure_item item = {
         .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
-    for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
+    for (const struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
             const json_t *place = json_array_get(m->nearby, i);
             if (!erasure_place_does(place, "keep") && !erasure_place_does(place, "clear")) {
@@ -334,12 +339,18 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
                 *out = owner > *out ? owner : *out;
             }
         }
+        if (*out != ERASURE_THEIRS) {
+            enum erasure_lasting lasting = ERASURE_OTHER_KEY;
+            rc = erasure_item_lasting(&s->returns, &item, m, &lasting, err);
+            *out = lasting == ERASURE_LASTED ? ERASURE_THEIRS : *out;
+        }
     }
     item.has_failed |= !join_file(s, row, out);
     if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
         list_row(&s->mentioning, row);
     }
-    return erasure_item_fini(&item, err);
+    const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
+    return rc != DR_OK ? rc : ended;
 }
 
 static enum dr_code rejects(void *arg, const struct dr_archived_row *row, bool *is_out,

@@ -106,6 +106,9 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
                                            uint32_t *column_out);
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
                        const json_t *place);
+/* Whether the place has people, and the item has the key that one of the erased had at its time. */
+bool erasure_item_has_key(struct erasure_item *item, const struct erasure_marks *marks,
+                          const json_t *place);
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);

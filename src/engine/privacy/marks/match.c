@@ -418,6 +418,19 @@ static bool take_member(void *arg, const char *value, size_t bytes)
     return is_member(a, a->template, value, bytes);
 }
 
+bool erasure_item_has_key(struct erasure_item *item, const struct erasure_marks *marks,
+                          const json_t *place)
+{
+    const char *key = dr_json_get_text(place, "key");
+    struct attempt a = {.item = item,
+                        .marks = marks,
+                        .template = dr_json_get_text(json_object_get(place, "gives"), key)};
+    item->columns = json_object_get(place, "columns");
+    return a.template != NULL && dr_json_get_flag(place, "person") &&
+           erasure_place_has_table(place, item->row->table) &&
+           erasure_item_values(item, key, take_member, &a);
+}
+
 /* Two people may have one address. Once the person's own item is known, its key decides. */
 static bool has_other_key(struct attempt a, const json_t *place)
 {
