@@ -48,7 +48,8 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *record = json_array_get(list, row);
     const json_t *op = json_object_get(record, "operation");
-    const char *why = dr_json_get_text(record, "waits_because");
+    const char *notes[] = {dr_json_get_text(record, "caveat"),
+                           dr_json_get_text(record, "waits_because")};
     if (json_is_integer(op)) {
         dr_str_addf(&cell[0], "%lld", (long long)json_integer_value(op));
     } else {
@@ -61,10 +62,12 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     add_day(record, "due_at", &cell[4]);
     add_day(record, "done_at", &cell[5]);
     add_day(record, "final_at", &cell[6]);
-    if (why != NULL) {
-        dr_str_add(&cell[7], "  ");
-        dr_print_cell(&cell[7], why, 0, false);
-        dr_str_addc(&cell[7], '\n');
+    for (size_t i = 0; i < sizeof notes / sizeof notes[0]; i++) {
+        if (notes[i] != NULL) {
+            dr_str_add(&cell[7], "  ");
+            dr_print_cell(&cell[7], notes[i], 0, false);
+            dr_str_addc(&cell[7], '\n');
+        }
     }
     return true;
 }

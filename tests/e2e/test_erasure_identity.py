@@ -95,6 +95,71 @@ def a_person_whose_address_was_masked_is_not_certified_as_absent(site):
     assert ids(shop, "orders") == [1]
 
 
+def readable(shop, op):
+    return len(shop.json("archive", "show", op, "--table", "users")["rows"])
+
+
+@case("sqlite")
+def an_earlier_address_does_not_make_another_person(site):
+    for identities in ("email", "id"), ("email",):
+        for way in "mask", "rollback", "restore":
+            shop = open_shop(site, identities=identities)
+            if way == "mask":
+                op = shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id > 1", "--mask",
+                               "email=null", "--allow-scan", "--yes")["id"]
+            else:
+                op = shop.purge("users", "id > 1", "--with-children")
+                shop.json(way, op, "--yes")
+            shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
+            erase_finally(shop, "email=new@x")
+            assert readable(shop, op) == 1, (identities, way)
+            roll_back(shop, op)
+            assert (ids(shop, "users"), ids(shop, "orders")) == ([1, 2], [1, 2]), (identities, way)
+
+
+@case("sqlite")
+def a_row_that_found_its_key_taken_is_not_its_successors(site):
+    for way in "rollback", "restore":
+        shop = open_shop(site)
+        op = shop.purge("users", "id > 1", "--with-children")
+        shop.db.sql(DAN)
+        shop.json(way, op, "--yes")
+        erase(shop, "email=dan@x")
+        assert (roll_back(shop, op), readable(shop, op)) == ([0], 2), way
+
+
+@case("sqlite")
+def a_row_that_went_with_the_person_comes_back_without_its_mention(site):
+    for command, back in (("rollback",), [1, 2]), (("restore", "--table", "edits"), [1, 2]), (("restore", "id=3"), [2]):
+        shop = open_shop(site, ORDERS + """
+            CREATE TABLE edits (id INTEGER PRIMARY KEY, editor INT REFERENCES users);
+            CREATE TABLE lines (id INTEGER PRIMARY KEY, edit INT NOT NULL REFERENCES edits);
+            INSERT INTO edits VALUES (1, 3), (2, 1); INSERT INTO lines VALUES (1, 1), (2, 2);""")
+        written = json.loads(shop.map.read_text())
+        written["places"]["users"]["children"] = {"edits": {"mentions": ["editor"]}}
+        shop.map.write_text(json.dumps(written))
+        op = purge(shop, "users", 3)
+        erase(shop, "email=ann@x")
+        shop.json(command[0], op, *command[1:], "--yes")
+        assert [ids(shop, table) for table in ("users", "orders", "edits", "lines")] == [[1, 2], [1, 2], back, back]
+        assert shop.db.number("SELECT count(*) FROM edits WHERE editor = 3") == 0
+
+
+@case("sqlite")
+def a_held_person_is_not_listed_as_simply_erased(site):
+    shop = open_shop(site)
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 3",
+              "--note", "x")
+    erase(shop, "email=cy@x")
+    ann = erase(shop, "email=ann@x")
+    said = shop.vault.run("legal-hold", "release", "case", "--note", "over", "--yes").stderr
+    assert said.count("erasure ") == 1 and f"erasure {ann} " in said, said
+    shop.json("subject", "finalize", ann, "--yes")
+    held, whole = shop.json("subject", "list")["erasures"]
+    assert held["held"] > 0 and held["caveat"] in shop.vault.run("subject", "list", "email=ann@x").stdout
+    assert (whole["held"], whole["caveat"]) == (0, None)
+
+
 @case("sqlite")
 def a_rename_does_not_bring_the_person_back(site):
     for options in (), ("--with-children",):

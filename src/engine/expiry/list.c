@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "engine/custody/certificate.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/operation/show.h"
 #include "engine/queue/marks.h"
@@ -38,6 +39,12 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
                       "finalize %" PRId64 " removes them, or says why not",
                       e->op_id, e->op_id);
     }
+    DR_AUTO(json) json_t *facts = NULL;
+    struct dr_err ignored = {0};
+    (void)(has_op && dr_certificate_read(q, e->op_id, &facts, &ignored) == DR_OK);
+    const json_int_t held = dr_json_get_integer(facts, "held");
+    json_t *caveat =
+        held > 0 || !dr_json_get_flag(facts, "verified") ? json_object_get(facts, "result") : NULL;
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
     dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));
@@ -49,6 +56,8 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "final_at", dr_json_time(erasure_is_done(e) ? e->final_at : 0));
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
+    dr_json_put(&j, "held", json_integer(held));
+    dr_json_put(&j, "caveat", caveat != NULL ? json_incref(caveat) : json_null());
     return j;
 }
 
