@@ -79,6 +79,12 @@ static json_t *notes_of(const json_t *summary)
             dr_json_push(&notes, json_sprintf("%s: %s", dr_or_empty(name), warning));
         }
     }
+    json_array_foreach(json_object_get(summary, "scope"), i, part)
+    {
+        if (strcmp(dr_json_get_string(part, "label"), "warning") == 0) {
+            dr_json_push(&notes, json_incref(json_object_get(part, "text")));
+        }
+    }
     return notes;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "base/unicode.h"
+#include "base/words.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
@@ -324,10 +325,40 @@ static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *
     return end_slice(x, err);
 }
 
+static bool lists_key(const struct fixing *x)
+{
+    return x->list.parts == x->slice.parts &&
+           memcmp(x->list.column, x->slice.column, x->list.parts * sizeof(void *)) == 0;
+}
+
+/* A value of other columns than the key may have many rows, and so hide one that has none. */
+static enum dr_code count_found(struct fixing *x, const char *condition, struct dr_err *err)
+{
+    dr_str_add(&x->sql, "SELECT count(*) FROM (SELECT DISTINCT ");
+    for (uint32_t k = 0; k < x->list.parts; k++) {
+        dr_str_addf(&x->sql, "%s%s", k > 0 ? ", " : "", x->list.column[k]->quoted);
+    }
+    dr_str_addf(&x->sql, " FROM %s WHERE ", x->table->quoted);
+    dr_sql_add_where(&x->sql, condition);
+    dr_str_add(&x->sql, ") drover_found");
+    return query(x, add_count, &x->fixed->found, err);
+}
+
+static enum dr_code collect_some(struct fixing *x, struct selection_slice *some, struct dr_err *err)
+{
+    const char *condition = NULL;
+    const bool is_counted =
+        !lists_key(x) && x->selection->where == NULL && x->selection->unmasked == NULL;
+    DR_TRY(take_condition(x, some, dr_or_empty(x->selection->where), &condition, err));
+    DR_TRY(is_counted ? count_found(x, condition, err) : DR_OK);
+    DR_TRY(collect(x, condition, err)); /* this frees the condition */
+    x->fixed->found = is_counted ? x->fixed->found : x->fixed->rows;
+    return DR_OK;
+}
+
 static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
 {
     const struct selection_list *l = &x->list;
-    const char *where = x->selection->where;
     struct selection_slice some = {.dialect = x->table->dialect, .parts = l->parts};
     enum dr_code rc = DR_OK;
     const bool is_key = x->slice.parts == 1 && l->column[0] == x->slice.column[0];
@@ -337,13 +368,9 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
         some.column[k] = l->column[k];
     }
     for (size_t i = 0; rc == DR_OK && i < l->literal_count; i += l->parts) {
-        const char *condition = NULL;
         selection_slice_add(&some, &l->literal[i]);
         if (selection_slice_is_full(&some) || i + l->parts == l->literal_count) {
-            rc = take_condition(x, &some, where == NULL ? "" : where, &condition, err);
-            if (rc == DR_OK) {
-                rc = collect(x, condition, err);
-            }
+            rc = collect_some(x, &some, err);
         }
     }
     selection_slice_fini(&some);

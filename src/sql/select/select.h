@@ -121,6 +121,7 @@ struct dr_sql_fixed {
     uint64_t rows;            /* that the slices select */
     enum dr_extent extent;    /* of those rows in the table, if it was asked for */
     uint64_t listed;          /* different keys in the list */
+    uint64_t found;           /* those of them with a row, if only the list selects */
     uint64_t list_hash;       /* of those keys */
     const char *list_columns; /* that they are compared with: "a, b" */
     const char *asked_again;  /* the part of the expression that each slice repeats, or NULL */

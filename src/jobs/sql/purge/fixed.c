@@ -330,9 +330,9 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
     warn_of_each(r, p->fixed.warning, DR_SQL_WARNING_KINDS, err);
     warn_of_each(r, warnings, sizeof warnings / sizeof warnings[0], err);
-    if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.rows < p->fixed.listed) {
-        dr_request_warn(r, err, "%" PRIu64 " listed values of %s have found only %" PRIu64 " rows",
-                        p->fixed.listed, p->fixed.list_columns, p->fixed.rows);
+    if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.found < p->fixed.listed) {
+        dr_request_warn(r, err, "no row has %" PRIu64 " of the %" PRIu64 " listed values of %s",
+                        p->fixed.listed - p->fixed.found, p->fixed.listed, p->fixed.list_columns);
     }
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
     if (p->fixed.why != NULL) {
