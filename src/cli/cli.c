@@ -22,6 +22,7 @@ static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *a
     }
     if (!dr_command_is(c->command, "help")) {
         DR_TRY(dr_cli_init(c, err));
+        dr_cli_aim_hints(c);
     }
     dr_cli_print_unit_warnings(c);
     DR_TRY(dr_cli_find_last(c, err));

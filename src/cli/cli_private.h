@@ -108,6 +108,7 @@ bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer);
 void dr_cli_say(const struct dr_cli *c, const char *fmt, ...) DR_PRINTF(2, 3);
 /* The same with "warning: " before it, also with --quiet. */
 void dr_cli_warn(const char *fmt, ...) DR_PRINTF(1, 2);
+void dr_cli_complain(const char *fmt, ...) DR_PRINTF(1, 2); /* and with "drover: " */
 /* Print to standard output and release. NULL is DR_INPUT. */
 DR_MUST enum dr_code dr_cli_put_json(json_t *j, struct dr_err *err);
 void dr_cli_put_text(struct dr_str *s);

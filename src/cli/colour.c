@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/str.h"
 #include "base/words.h"
 #include "cli/streams.h"
 
@@ -64,6 +65,8 @@ static const char *put_word(const char *line, FILE *to)
 void dr_cli_write(const char *text, FILE *to)
 {
     const bool is_coloured = to == stdout ? is_out_coloured : to == stderr && is_err_coloured;
+    DR_AUTO(str) struct dr_str buffer = {0};
+    text = dr_cli_complete_hints(text, to == stdout, &buffer);
     for (const char *end; is_coloured && (end = strchr(text, '\n')) != NULL; text = end + 1) {
         text = put_word(text, to);
         (void)fwrite(text, 1, (size_t)(end + 1 - text), to);

@@ -99,6 +99,14 @@ void dr_cli_warn(const char *fmt, ...)
     va_end(list);
 }
 
+void dr_cli_complain(const char *fmt, ...)
+{
+    va_list list;
+    va_start(list, fmt);
+    put_message("drover: ", fmt, list);
+    va_end(list);
+}
+
 void dr_cli_put_columns(const struct dr_column *columns, size_t count, json_t *list,
                         dr_print_row_fn *fill)
 {

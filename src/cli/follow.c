@@ -432,7 +432,8 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     char counts[DR_SHOW_COUNTS_BYTES];
     char took[32];
     DR_AUTO(str) struct dr_str what = {0};
-    if (op->items_undone > 0 && op->source_op == 0 && op->wish == DR_WISH_ROLLBACK) {
+    if (op->items_undone + op->items_left_out + dr_show_not_restored(op) > 0 &&
+        op->source_op == 0 && op->wish == DR_WISH_ROLLBACK) {
         struct dr_op rest = *op;
         rest.items_undone = 0;
         dr_str_addf(&what, "%s put back%s, ", dr_show_items(op, op->items_undone, done),
@@ -492,9 +493,9 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
     DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
     if (json_is_false(json_object_get(verdict, "verified"))) {
         dr_certificate_print_verdict(verdict, &text);
-        (void)fprintf(stderr,
-                      "drover: warning: operation %lld is not verified; see drover report %lld\n%s",
-                      (long long)op_id, (long long)op_id, dr_str_text(&text));
+        dr_cli_complain("warning: operation %lld is not verified; see drover report %lld",
+                        (long long)op_id, (long long)op_id);
+        (void)fputs(dr_str_text(&text), stderr);
     }
     if (dr_json_get_length(verdict, "refused") > 0) {
         *exit_out = DR_EXIT_BLOCKED;
@@ -510,11 +511,9 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     say_ending(c, &op);
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {
-        (void)fprintf(stderr,
-                      "drover: work ended while operation %lld is %s; go on with: drover "
-                      "%s %lld\n",
-                      (long long)op_id, dr_show_status(c->queue, &op),
-                      is_undo_asked ? "rollback" : "run", (long long)op_id);
+        dr_cli_complain("work ended while operation %lld is %s; go on with: drover %s %lld",
+                        (long long)op_id, dr_show_status(c->queue, &op),
+                        is_undo_asked ? "rollback" : "run", (long long)op_id);
     }
     if (op.status == DR_O_PAUSED && !dr_op_is_paused_by_person(&op) && c->is_quiet &&
         c->is_following) {
@@ -522,8 +521,8 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
                       op.wish_reason);
     }
     if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
-        (void)fprintf(stderr, "drover: operation %lld is %s; see drover explain %lld\n",
-                      (long long)op_id, dr_op_status_name(op.status), (long long)op_id);
+        dr_cli_complain("operation %lld is %s; see drover explain %lld", (long long)op_id,
+                        dr_op_status_name(op.status), (long long)op_id);
     }
     if (op.status == DR_O_DONE && !is_undo_asked) {
         warn_unless_verified(c, op_id, exit_out);

@@ -9,6 +9,8 @@
 #include "care/notify.h"
 #include "cli/policy_cmd.h"
 #include "cli/served.h"
+#include "engine/operation/stored.h"
+#include "engine/plan/plan.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/policies.h"
 
@@ -62,6 +64,19 @@ static enum dr_exit exit_of_run(const json_t *run)
     return has_advanced || dr_json_get_flag(run, "succeeded") ? DR_EXIT_DONE : DR_EXIT_EARLY;
 }
 
+static void warn_of_plan(const struct dr_cli *c, const char *name, int64_t op_id)
+{
+    DR_AUTO(json) json_t *summary = NULL;
+    DR_AUTO(str) struct dr_str lines = {0};
+    struct dr_err ignored = {0};
+    if (op_id != 0 && dr_job_read_summary(c->queue, op_id, &summary, &ignored) == DR_OK) {
+        dr_plan_print_scope(json_object_get(summary, "scope"), "warning", &lines);
+    }
+    if (lines.len > 0) {
+        dr_cli_complain("policy %s: %.*s", name, (int)lines.len - 1, lines.data);
+    }
+}
+
 /* Cron's mail must tell what went wrong, also with --quiet. */
 static void say_run(const struct dr_cli *c, const json_t *run)
 {
@@ -73,12 +88,15 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     if (dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK) {
         op = (struct dr_op){0};
     }
+    warn_of_plan(c, name, op_id);
     if (dr_json_get_count(run, "held") > 0) {
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
                     dr_show_items(&op, dr_json_get_count(run, "held"), items));
     }
     (void)dr_show_items(&op, dr_json_get_count(run, "items"), items);
-    if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
+    if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0 && c->is_quiet && reason[0] != '\0') {
+        dr_cli_complain("policy %s: %s", name, reason);
+    } else if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0) {
         dr_cli_say(c, "policy %s: nothing is due%s%s", name, reason[0] != '\0' ? "; " : "", reason);
     } else if (exit_of_run(run) == DR_EXIT_DONE) {
         dr_cli_say(c, "policy %s: %s %s in operation %lld%s", name, items,
@@ -91,9 +109,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
                       "drover: policy %s is waiting: %s; to go on: drover policy approve %s\n",
                       name, reason, name);
     } else if (op_id != 0) {
-        (void)fprintf(stderr,
-                      "drover: policy %s: operation %lld is %s after %s; see drover explain %lld\n",
-                      name, op_id, dr_json_get_string(run, "status"), items, op_id);
+        dr_cli_complain("policy %s: operation %lld is %s after %s; see drover explain %lld", name,
+                        op_id, dr_json_get_string(run, "status"), items, op_id);
     } else {
         (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name,
                       dr_json_get_string(run, "status"), reason[0] != '\0' ? ": " : "", reason);

@@ -16,6 +16,12 @@ void dr_cli_redirect(FILE *out, FILE *messages);
 void dr_cli_write(const char *text, FILE *to);
 void dr_cli_choose_colour(bool is_json);
 
+/* hints.c: returns `text`, or a copy in the buffer whose suggested commands can be pasted. */
+struct dr_cli;
+struct dr_str;
+const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_str *buffer);
+void dr_cli_aim_hints(const struct dr_cli *c);
+
 #ifndef DR_CLI_OWN_STREAMS
 #undef stdout
 #undef stderr

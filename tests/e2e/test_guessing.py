@@ -447,6 +447,30 @@ def a_purge_ends_with_its_count_and_its_undo(s):
     assert not re.search(noise, said), said
 
 
+def the_undo_can_be_pasted_whatever_the_folder(s):
+    s.run(PURGE, "id <= 5", "-y")
+    said = s.run(PURGE, "id > 290", "-y", "--data", "it's other").stderr
+    explained = s.run("explain 1", "--data", "it's other").stdout
+    undo = re.search(r"drover (rollback .*) \(", said)[1]
+    assert undo in explained, explained
+    s.run(undo, "-y")
+    same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
+
+
+def a_quiet_policy_tells_of_rows_that_stay(s):
+    s.sql("CREATE TABLE old (id INTEGER PRIMARY KEY, at TEXT)")
+    s.sql("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES old)")
+    s.sql("INSERT INTO old VALUES (1, '2001-01-01'), (2, '2001-01-01'), (3, '2999-01-01')")
+    s.sql("INSERT INTO child VALUES (1)")
+    policy = {"store": f"sqlite:{s.folder}/app.db", "table": "old", "skip_referenced": True,
+              "older_than": {"column": "at", "age": "30d"}, "allow_scan": True, "schedule": "@daily"}
+    (s.folder / "data").mkdir(exist_ok=True)
+    (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": {"p": policy}}))
+    for _ in range(2):  # the second run finds no other row
+        assert "warning: " in s.run("policy run p -y --quiet").stderr
+        same(s.sql("SELECT id FROM old"), [(1,), (3,)])
+
+
 def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
     def warns(line, *words):
         done = s.run(line, *words, "-y", "--quiet")
@@ -503,7 +527,8 @@ CASES = {function.__name__: function for function in (
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
-    the_rollback_of_a_held_drop_counts_no_rows,
+    the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
+    a_quiet_policy_tells_of_rows_that_stay,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
     an_erasure_takes_a_yes_and_no_advice_for_purges)}

@@ -178,7 +178,7 @@ void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
                     source);
     }
     if (op->source_op != 0) {
-        dr_str_addf(out, "Then run drover restore %lld again", source);
+        dr_str_add(out, "Then repeat the restore, with the same choice of rows");
     } else {
         dr_str_addf(out, "Then: drover rollback %lld", id);
     }

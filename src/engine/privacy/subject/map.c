@@ -582,7 +582,8 @@ enum dr_code dr_subject_map_load(const char *path, struct dr_subject_map **out, 
     path = path != NULL ? path : find_default(found);
     if (path == NULL) {
         return dr_fail(err, DR_INPUT,
-                       "there is no map; give --map FILE, or save it as %s/subject-map.yaml",
+                       "there is no map; give --map FILE, or save it as %s/subject-map.yaml; "
+                       "drover subject map drafts one",
                        default_folder);
     }
     enum dr_code rc = dr_text_load(path, DR_YAML_BYTES_MAX, &text, err);

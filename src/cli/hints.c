@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* An operation's number means something else in another data folder or daemon. So a suggested
+ * command with such a number gets the options that have chosen them. It works on finished text, to
+ * cover what the engine and a daemon say too. Set up by the main thread. */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/secret.h"
+#include "base/words.h"
+#include "cli/cli_private.h"
+
+enum { OPTIONS_BYTES = 2048 };
+
+static char options[OPTIONS_BYTES];
+static bool has_hints_in_output;
+
+static void add_for_shell(const char *text, struct dr_str *out)
+{
+    bool is_plain = *text != '\0';
+    for (const char *at = text; *at != '\0'; at++) {
+        is_plain &= isalnum((unsigned char)*at) != 0 || strchr("/._-:@+=,", *at) != NULL;
+    }
+    dr_str_add(out, is_plain ? "" : "'");
+    for (; *text != '\0'; text++) {
+        dr_str_addf(out, "%c%s", *text, *text == '\'' ? "\\''" : "");
+    }
+    dr_str_add(out, is_plain ? "" : "'");
+}
+
+void dr_cli_aim_hints(const struct dr_cli *c)
+{
+    static const char *const names[] = {"data",    "config",   "state",     "server",
+                                        "archive", "key-file", "token-file"};
+    char url[DR_URL_BYTES];
+    DR_AUTO(str) struct dr_str all = {0};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const struct dr_given *given =
+            dr_args_given(c->args, dr_option_find(dr_global_options(), names[i]));
+        const char *text = given == NULL                    ? NULL
+                           : strcmp(names[i], "state") == 0 ? c->state_url
+                                                            : given->text;
+        if (text != NULL) {
+            dr_str_addf(&all, " --%s ", names[i]);
+            const bool is_url = dr_is_listed(names[i], "state server archive");
+            add_for_shell(is_url ? dr_secret_hide_url(text, url, sizeof url) : text, &all);
+        }
+    }
+    /* A daemon's clients add their own. */
+    const bool fits = all.len < sizeof options && !dr_command_is(c->command, "serve");
+    dr_copy_text(options, sizeof options, fits ? dr_str_text(&all) : "");
+    has_hints_in_output = dr_command_is(c->command, "explain") && !c->is_json;
+}
+
+/* The end of "drover quarantine retry 7 12", or NULL if `at` begins something else. */
+static const char *skip_command(const char *at)
+{
+    char word[DR_NAME_BYTES];
+    at += strlen("drover ");
+    (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(at, " "), at);
+    if (!dr_is_listed(word, "archive explain quarantine report restore resume rollback run status "
+                            "steps stop subject tune")) {
+        return NULL;
+    }
+    at += strlen(word);
+    if (dr_is_listed(word, "archive quarantine subject") && *at == ' ') {
+        at += 1 + strcspn(at + 1, " \n");
+    }
+    const char *end = NULL;
+    while (at[0] == ' ' && isdigit((unsigned char)at[1])) {
+        end = at += 1 + strspn(at + 1, "0123456789");
+    }
+    return end;
+}
+
+const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_str *buffer)
+{
+    if (options[0] == '\0' || (is_output && !has_hints_in_output)) {
+        return text;
+    }
+    for (const char *at = text; (at = strstr(at, "drover ")) != NULL; at++) {
+        const char *end = skip_command(at);
+        if (end != NULL) {
+            dr_str_addf(buffer, "%.*s%s", (int)(end - text), text, options);
+            text = end;
+        }
+    }
+    dr_str_add(buffer, text);
+    return dr_str_text(buffer);
+}
