@@ -37,7 +37,7 @@ void dr_cli_aim_hints(const struct dr_cli *c)
         const struct dr_given *given =
             dr_args_given(c->args, dr_option_find(dr_global_options(), names[i]));
         const char *text = given == NULL                    ? NULL
-                           : strcmp(names[i], "state") == 0 ? c->state_url
+                           : strcmp(names[i], "state") == 0 ? dr_or_empty(c->state_url)
                                                             : given->text;
         if (text != NULL) {
             dr_str_addf(&all, " --%s ", names[i]);
@@ -48,7 +48,9 @@ void dr_cli_aim_hints(const struct dr_cli *c)
     /* A daemon's clients add their own. */
     const bool fits = all.len < sizeof options && !dr_command_is(c->command, "serve");
     dr_copy_text(options, sizeof options, fits ? dr_str_text(&all) : "");
-    has_hints_in_output = dr_command_is(c->command, "explain") && !c->is_json;
+    has_hints_in_output = !c->is_json && (dr_command_is(c->command, "explain") ||
+                                          dr_command_is(c->command, "report") ||
+                                          dr_command_is(c->command, "quarantine list"));
 }
 
 /* The end of "drover quarantine retry 7 12", or NULL if `at` begins something else. */

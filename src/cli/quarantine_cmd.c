@@ -27,10 +27,13 @@ static enum dr_code list_step(void *arg, const struct dr_step *s, bool *more, st
     if (q->list != NULL) {
         return dr_json_add(q->list, dr_show_step_json(s), err);
     }
-    (void)printf("op %lld step %lld (%s, %u failures) on %s: %s\n    %s\n    fix the cause, then: "
-                 "drover quarantine retry %lld %lld\n",
-                 (long long)s->op_id, (long long)s->id, dr_step_status_name(s->status), s->tries,
-                 s->node, s->title, s->last_error, (long long)s->op_id, (long long)s->id);
+    DR_AUTO(free)
+    char *text = dr_asprintf(
+        "op %lld step %lld (%s, %u failures) on %s: %s\n    %s\n    fix the cause, then: "
+        "drover quarantine retry %lld %lld\n",
+        (long long)s->op_id, (long long)s->id, dr_step_status_name(s->status), s->tries, s->node,
+        s->title, s->last_error, (long long)s->op_id, (long long)s->id);
+    dr_cli_write(text, stdout);
     return DR_OK;
 }
 

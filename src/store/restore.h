@@ -54,7 +54,7 @@ struct dr_restore {
     enum dr_restore_mode mode;
     const json_t *fit;   /* see dr_fit_check; NULL: nothing is allowed */
     json_t *differences; /* an array for dr_restore_differ, or NULL */
-    /* Mentions of erased people, or NULL: {NAME: {"table" (optional), "columns", "values",
+    /* Mentions of erased people, or NULL: {NAME: {"table", "into" (optional), "columns", "values",
      * "clears"}}. An SQL row gets NULL in "clears" if dr_values_encode of its "columns" is a key of
      * "values". */
     json_t *mentions;

@@ -103,7 +103,8 @@ def readable(shop, op):
 def an_earlier_address_does_not_make_another_person(site):
     for identities in ("email", "id"), ("email",):
         for way in "mask", "rollback", "restore":
-            shop = open_shop(site, identities=identities)
+            dated = "ALTER TABLE users ADD created_at TEXT DEFAULT '2020-01-01';" * (way == "restore")
+            shop = open_shop(site, ORDERS + dated, identities)
             if way == "mask":
                 op = shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id > 1", "--mask",
                                "email=null", "--allow-scan", "--yes")["id"]
@@ -126,6 +127,17 @@ def a_row_that_found_its_key_taken_is_not_its_successors(site):
         shop.json(way, op, "--yes")
         erase(shop, "email=dan@x")
         assert (roll_back(shop, op), readable(shop, op)) == ([0], 2), way
+
+
+@case("sqlite")
+def a_row_that_a_restore_did_not_choose_is_not_its_successors(site):
+    for options in ("id=2",), ("--table", "users", "--into", "copy"):
+        shop = open_shop(site)
+        orders, users = shop.purge("orders", "id = 3"), shop.purge("users", "id > 1", "--with-children")
+        shop.json("restore", users, *options, "--yes")
+        shop.db.sql(DAN)
+        erase_finally(shop, "email=dan@x")
+        assert (readable(shop, users), len(shop.json("archive", "show", orders)["rows"])) == (2, 1), options
 
 
 @case("sqlite")

@@ -5,8 +5,9 @@
 #include "engine/queue/queue.h"
 
 struct dr_later_ops {
-    uint64_t returns;  /* rollbacks of the operation, and restores from its archive */
-    bool was_complete; /* one of those rollbacks ended without misfits or damage */
+    uint64_t returns;      /* rollbacks of the operation, and restores from its archive */
+    bool was_complete;     /* one of those rollbacks ended without misfits or damage */
+    dr_wall_ms back_since; /* the first of them that may have put something back, or 0 */
     /* [[id, progress_at or -1 while a step is leased, whether items may have been back while it
      * ran]], oldest first */
     json_t *ops;

@@ -13,6 +13,7 @@
 #include "engine/custody/mark.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/stored.h"
+#include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/request/paths.h"
 #include "engine/secrecy/secrecy.h"
@@ -272,6 +273,8 @@ enum dr_code dr_rollback_ask(const struct dr_rollback *r, const char *by, const 
     dr_custody_compare_mark(r->queue, true);
     DR_TRY(r->op.archive_until == 0 ? DR_OK : dr_erasure_check_none_lost(r->queue, err));
     DR_TRY(dr_custody_catch_up(r->queue, &r->op, err));
+    /* The next round forgets these conflicts, which may mean that a key had a new owner. */
+    DR_TRY(r->op.items_conflict > 0 ? dr_erasure_trace(r->queue, err) : DR_OK);
     DR_AUTO(free) char *fit = r->has_new_fit ? dr_json_text(r->fit) : NULL;
     if (r->has_new_fit && fit == NULL) {
         return dr_fail_text(err);

@@ -206,11 +206,16 @@ static void mark_found(struct subject_search *s, const json_t *leads)
 /* ---- keys that had another owner, whom no archive shows ---- */
 
 /* Neither a sequence nor a UUID gives a key out twice. */
-const char *subject_find_joined(const struct dr_sql_table *t)
+bool subject_key_may_recur(const struct dr_sql_table *t)
 {
     const struct dr_sql_column *key = t->key.count == 1 ? &t->column[t->key.at[0]] : NULL;
-    const bool may_recur = key != NULL && key->logical != DR_LOGICAL_UUID &&
-                           !(t->dialect == DR_SQL_POSTGRES && key->has_default);
+    return key != NULL && key->logical != DR_LOGICAL_UUID &&
+           !(t->dialect == DR_SQL_POSTGRES && key->has_default);
+}
+
+const char *subject_find_joined(const struct dr_sql_table *t)
+{
+    const bool may_recur = subject_key_may_recur(t);
     for (uint32_t i = 0; may_recur && !t->has_unreadable_column && i < t->column_count; i++) {
         if (!t->column[i].is_stamped &&
             dr_is_listed(t->column[i].name, "created_at created_on created inserted_at "

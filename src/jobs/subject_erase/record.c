@@ -358,6 +358,10 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     const bool is_people =
         site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
     subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
+    if (site->is_person && site->table != NULL &&
+        (site->joined != NULL || !subject_key_may_recur(site->table))) {
+        subject_put(r->search, place, "knows_owners", json_true());
+    }
     if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
         subject_put(r->search, place, "distance", json_integer(weight.distance));
         subject_put(r->search, place, "guests", json_boolean(weight.names_guests));

@@ -420,6 +420,7 @@ const char *subject_shown_name(struct subject_search *s, const struct subject_si
 
 /* ---- archives.c ---- */
 
+bool subject_key_may_recur(const struct dr_sql_table *t);
 const char *subject_find_joined(const struct dr_sql_table *t); /* for subject_site.joined */
 /* dr_recall_pick for the paths of a site: what people had there whose erasure can be undone. */
 void subject_pick_undoable(struct subject_search *s, const struct subject_site *site,

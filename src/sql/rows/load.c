@@ -410,8 +410,9 @@ void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_resto
     json_t *mention;
     json_object_foreach(mentions, name, mention)
     {
-        const char *table = dr_json_get_text(mention, "table");
-        if (table == NULL || strcmp(table, part->shape->table) == 0) {
+        const char *name_there = dr_json_get_text(mention, "into");
+        if (strcmp(dr_json_get_string(mention, "table"), part->shape->table) == 0 ||
+            (name_there != NULL && strcmp(name_there, part->shape->table) == 0)) {
             clear_mention(part, mention);
         }
     }

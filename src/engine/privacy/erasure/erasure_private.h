@@ -14,27 +14,26 @@ void erasure_listing_add(struct erasure_listing *l, const char *table, const cha
 
 /* ---- lasting.c ---- */
 
-struct erasure_returns { /* of one archive's rows; set the first two, and release `missed` */
+struct erasure_returns { /* of one archive's rows; the rest is read when it is needed */
     struct dr_queue *queue;
-    struct dr_op op; /* zeroed if the archive was opened by its path */
-    bool is_any;     /* a rollback or a restore has ended */
-    json_t *missed;  /* their lines of conflicts; NULL until it is needed */
+    int64_t op_id; /* 0 if the archive was opened by its path */
+    bool has_conflicts, is_read;
+    bool is_whole;    /* a rollback has put all of them back */
+    dr_wall_ms since; /* when the first came back, or 0 */
 };
+static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, const struct dr_op *op)
+{
+    return (struct erasure_returns){.queue = q,
+                                    .op_id = op != NULL ? op->id : 0,
+                                    .has_conflicts = op != NULL && op->items_conflict > 0};
+}
 bool erasure_row_is_masked(const struct dr_archived_row *row);
-enum erasure_lasting {
-    ERASURE_OTHER_KEY, /* the item is not a person with the key of one of the erased */
-    ERASURE_ENDED,     /* it is, but the key may have been given out again afterwards */
-    ERASURE_LASTED,    /* it is an earlier state of that person's own item */
-};
-/* A restore does not record which rows it chose, so it counts for all that it has not rejected. */
-DR_MUST enum dr_code erasure_item_lasting(struct erasure_returns *r, struct erasure_item *item,
-                                          const struct erasure_marks *m, enum erasure_lasting *out,
-                                          struct dr_err *err);
+/* Whether the item is an earlier state of an erased person's own item. */
+DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
+                                             const struct erasure_marks *m, bool *has_out,
+                                             struct dr_err *err);
 
 /* ---- release.c ---- */
-
-/* Whether a line of the conflicts names the item. One without a key stands for many items. */
-bool erasure_item_is_named(struct erasure_item *item, const json_t *line);
 
 /* Adds to the list the people whose own item the rollback of a part after `part_id` has not put
  * back, because its key is taken. Their other items would go to the new owner. */

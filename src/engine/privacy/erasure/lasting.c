@@ -2,11 +2,8 @@
 /* Decides whether an archived row has outlasted its operation, because it was only masked or has
  * come back. Its key was then not free for another person, whatever else has changed. One thread.
  */
-#include "base/json_build.h"
-#include "base/url.h"
-#include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure_private.h"
-#include "engine/undo/conflicts.h"
+#include "engine/queue/later.h"
 
 bool erasure_row_is_masked(const struct dr_archived_row *row)
 {
@@ -15,57 +12,34 @@ bool erasure_row_is_masked(const struct dr_archived_row *row)
     return json_object_get(schema, "mask") != NULL;
 }
 
-static void take_conflict(void *list, const json_t *line)
-{
-    dr_json_push(list, json_incref((json_t *)line));
-}
-
-static enum dr_code add_return(struct erasure_returns *r, const struct dr_op *op,
-                               struct dr_err *err)
-{
-    r->is_any = true;
-    return dr_conflicts_each(r->queue, op->id, take_conflict, &r->missed, err);
-}
-
-static enum dr_code add_restore(void *arg, const struct dr_op *op, struct dr_err *err)
-{
-    struct erasure_returns *r = arg;
-    const bool counts = op->source_op == r->op.id && op->ended_at != 0 && op->items_done > 0 &&
-                        dr_url_is_same_place(op->store_url, r->op.store_url);
-    return counts ? add_return(r, op, err) : DR_OK;
-}
-
 static enum dr_code read_returns(struct erasure_returns *r, struct dr_err *err)
 {
-    const struct dr_op *op = &r->op;
-    r->missed = json_array();
-    if (op->status == DR_O_ROLLED_BACK || op->undo_round > 0 || dr_op_is_incomplete(op)) {
-        DR_TRY(add_return(r, op, err));
-    }
-    DR_TRY(dr_each_op(r->queue, add_restore, r, err));
-    return r->missed == NULL ? dr_fail_text(err) : DR_OK;
+    struct dr_later_ops later = {0};
+    const enum dr_code rc = dr_queue_later_ops(r->queue, r->op_id, INT64_MAX, &later, err);
+    json_decref(later.ops);
+    r->is_read = rc == DR_OK;
+    r->since = later.back_since;
+    r->is_whole = later.was_complete && !r->has_conflicts;
+    return rc;
 }
 
-enum dr_code erasure_item_lasting(struct erasure_returns *r, struct erasure_item *item,
-                                  const struct erasure_marks *m, enum erasure_lasting *out,
-                                  struct dr_err *err)
+/* No record says which rows a restore has chosen. So a return of only some rows is enough only
+ * where the erasure would know of another owner of the key. */
+enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
+                                     const struct erasure_marks *m, bool *has_out,
+                                     struct dr_err *err)
 {
-    bool has_key = false;
-    for (size_t i = 0; !has_key && i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        has_key = !erasure_place_does(place, "keep") && erasure_item_has_key(item, m, place);
+    const json_t *place = NULL;
+    for (size_t i = 0; place == NULL && i < json_array_size(m->nearby); i++) {
+        const json_t *one = json_array_get(m->nearby, i);
+        place = !erasure_place_does(one, "keep") && erasure_item_has_key(item, m, one) ? one : NULL;
     }
-    *out = !has_key                           ? ERASURE_OTHER_KEY
-           : erasure_row_is_masked(item->row) ? ERASURE_LASTED
-                                              : ERASURE_ENDED;
-    if (*out != ERASURE_ENDED || r->op.id == 0) {
-        return DR_OK;
+    *has_out = place != NULL && erasure_row_is_masked(item->row);
+    if (place != NULL && !*has_out && r->op_id != 0) {
+        const dr_wall_ms began = m->stored.record.started_at;
+        DR_TRY(r->is_read ? DR_OK : read_returns(r, err));
+        *has_out = r->since != 0 && (began == 0 || r->since <= began) &&
+                   (r->is_whole || dr_json_get_flag(place, "knows_owners"));
     }
-    DR_TRY(r->missed == NULL ? read_returns(r, err) : DR_OK);
-    bool is_back = r->is_any;
-    for (size_t i = 0; is_back && i < json_array_size(r->missed); i++) {
-        is_back = !erasure_item_is_named(item, json_array_get(r->missed, i));
-    }
-    *out = is_back ? ERASURE_LASTED : ERASURE_ENDED;
     return DR_OK;
 }

@@ -50,7 +50,8 @@ static bool append_value(void *text, const char *value, size_t bytes)
     return true;
 }
 
-bool erasure_item_is_named(struct erasure_item *item, const json_t *line)
+/* Whether a line of the conflicts names the item. One without a key stands for many items. */
+static bool is_named(struct erasure_item *item, const json_t *line)
 {
     DR_AUTO(str) struct dr_str own = {0};
     DR_AUTO(str) struct dr_str listed = {0};
@@ -83,7 +84,7 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
                 holds_people(record, place) && erasure_item_fits(&item, record, place);
             bool is_back = fits;
             for (size_t k = 0; is_back && k < json_array_size(conflicts); k++) {
-                is_back = !erasure_item_is_named(&item, json_array_get(conflicts, k));
+                is_back = !is_named(&item, json_array_get(conflicts, k));
             }
             if (wants_stranded ? fits && !is_back && erasure_place_does(place, "delete")
                                : is_back) {

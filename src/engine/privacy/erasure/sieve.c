@@ -30,8 +30,8 @@ struct sieve {
     const json_t *fit; /* its options */
     json_t *files;     /* by the key of a GridFS file: whether it is left out, and so its chunks */
     bool has_damage;   /* so files may be missing there */
-    bool is_aimed;     /* the rows go to another table */
-    bool is_copy;      /* or to another database */
+    const char *into;  /* the other table that the rows go to, or NULL */
+    bool is_copy;      /* they go to another table or database */
     struct erasure_listing shared; /* items that the undo leaves, although others own them too */
     struct erasure_listing mentioning; /* items that it puts back without a mention */
     struct dr_archive_item cleared;    /* the last document that has lost a mention */
@@ -45,7 +45,6 @@ static void destroy(void *arg)
         erasure_marks_destroy(s->list);
         json_decref(s->mentions);
         json_decref(s->files);
-        json_decref(s->returns.missed);
         dr_str_fini(&s->shared.first);
         dr_str_fini(&s->mentioning.first);
         dr_str_fini(&s->bson);
@@ -133,8 +132,7 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
     struct sieve *s = dr_malloc(sizeof *s);
     *out = NULL;
     *s = wanted;
-    s->returns.queue = s->queue;
-    s->returns.op = s->op != NULL ? *s->op : s->returns.op;
+    s->returns = erasure_returns_of(s->queue, s->op);
     const enum dr_code rc = load_traced_marks(s, &is_any, err);
     if (rc == DR_OK && is_any) {
         *out = s;
@@ -201,8 +199,8 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
     DR_AUTO(json) json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
     if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
         (void)json_object_set_new(s->mentions, name,
-                                  json_pack("{s:s*, s:O, s:o, s:{}}", "table",
-                                            s->is_aimed ? NULL : item->row->table->shape.table,
+                                  json_pack("{s:s, s:s*, s:O, s:o, s:{}}", "table",
+                                            item->row->table->shape.table, "into", s->into,
                                             "columns", columns, "clears",
                                             columns_json(item, clears, &unused), "values"));
     }
@@ -340,9 +338,9 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
             }
         }
         if (*out != ERASURE_THEIRS) {
-            enum erasure_lasting lasting = ERASURE_OTHER_KEY;
-            rc = erasure_item_lasting(&s->returns, &item, m, &lasting, err);
-            *out = lasting == ERASURE_LASTED ? ERASURE_THEIRS : *out;
+            bool has_lasted = false;
+            rc = erasure_item_has_lasted(&s->returns, &item, m, &has_lasted, err);
+            *out = has_lasted ? ERASURE_THEIRS : *out;
         }
     }
     item.has_failed |= !join_file(s, row, out);
@@ -559,7 +557,7 @@ static enum dr_code sift_rows(struct sieve *s, const struct dr_step_env *env, st
     dr_rows_name_store(rows, s->op->store_url);
     s->mentions = json_object();
     s->fit = env->undo->restore.fit;
-    s->is_aimed = env->undo->choice != NULL && env->undo->choice->aim.table != NULL;
+    s->into = env->undo->choice != NULL ? env->undo->choice->aim.table : NULL;
     s->is_copy = env->undo->choice != NULL && env->undo->choice->aim.is_copy;
     list_personal(s, &env->undo->personal);
     DR_TRY(list_rejected(s, rows, out, err));

@@ -301,37 +301,41 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     return false;
 }
 
-/* A row that was masked or rolled back is still live, so it is not taken for another person. */
-static enum dr_code follow_item(struct tracing *t, struct erasure_returns *r,
-                                struct erasure_item *item, struct dr_err *err)
+static enum dr_code follow_item(struct tracing *t, const struct dr_op *op,
+                                struct erasure_returns *r, struct erasure_item *item,
+                                struct dr_err *err)
 {
     for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-        enum erasure_lasting lasting = ERASURE_ENDED;
-        DR_TRY(t->pass == PASS_OTHERS ? erasure_item_lasting(r, item, m, &lasting, err) : DR_OK);
-        if (lasting == ERASURE_ENDED || (lasting == ERASURE_OTHER_KEY && !t->is_live)) {
-            follow_row(t, &r->op, m, item);
+        bool has_lasted = false;
+        DR_TRY(t->pass == PASS_OTHERS ? erasure_item_has_lasted(r, item, m, &has_lasted, err)
+                                      : DR_OK);
+        if (!has_lasted) {
+            follow_row(t, op, m, item);
         }
     }
     return DR_OK;
 }
 
-static enum dr_code follow_table(struct tracing *t, struct erasure_returns *r, struct dr_rows *rows,
+/* A row that was masked or rolled back is still live, so it is not taken for another person.
+ * After a conflict it may not be, and a stranger's rows must not be withheld. */
+static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
-    const struct dr_op *op = &r->op;
     const struct dr_archived_row *row = NULL;
+    struct erasure_returns returns = erasure_returns_of(t->queue, op);
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
     enum dr_code rc = DR_OK;
     for (uint64_t n = 0;
          rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
         t->is_live =
             n == 0 ? op->status == DR_O_ROLLED_BACK || erasure_row_is_masked(row) : t->is_live;
-        if (t->is_live && t->pass != PASS_OWN && op->items_conflict == 0) {
+        if (t->is_live && t->pass != PASS_OWN &&
+            (!returns.has_conflicts || erasure_row_is_masked(row))) {
             break;
         }
         struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
-        rc = follow_item(t, r, &item, err);
+        rc = follow_item(t, op, &returns, &item, err);
         const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
         rc = rc != DR_OK ? rc : ended;
     }
@@ -350,14 +354,12 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     if (!is_concerned) {
         return DR_OK;
     }
-    struct erasure_returns returns = {.queue = t->queue, .op = *op};
     enum dr_code rc = dr_look_open_whole(t->queue, op, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
-        rc = gives_identifiers(t, table) ? follow_table(t, &returns, rows, table, err) : DR_OK;
+        rc = gives_identifiers(t, table) ? follow_table(t, op, rows, table, err) : DR_OK;
     }
     dr_rows_close(rows);
-    json_decref(returns.missed);
     if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
         t->noticed.has_unread |= rc != DR_CORRUPT;
         dr_err_clear(err);

@@ -11,7 +11,6 @@
 struct reading {
     struct dr_later_ops *out;
     dr_wall_ms since;
-    dr_wall_ms back_since; /* 0: no item has been back */
 };
 
 static void take_returns(struct queue_statement *st, void *arg)
@@ -20,15 +19,16 @@ static void take_returns(struct queue_statement *st, void *arg)
     r->since = dr_q_number(st, 0);
     r->out->returns = (uint64_t)dr_q_number(st, 1);
     r->out->was_complete = dr_q_number(st, 2) != 0;
-    r->back_since = dr_q_number(st, 3);
+    r->out->back_since = dr_q_number(st, 3);
 }
 
 static void take_op(struct queue_statement *st, void *arg)
 {
     struct reading *r = arg;
     const dr_wall_ms ended_at = dr_q_number(st, 2);
-    const bool has_met_items = r->back_since > 0 && (r->back_since == r->since || ended_at == 0 ||
-                                                     ended_at >= r->back_since);
+    const bool has_met_items =
+        r->out->back_since > 0 &&
+        (r->out->back_since == r->since || ended_at == 0 || ended_at >= r->out->back_since);
     dr_json_push(&r->out->ops, json_pack("[I, I, b]", (json_int_t)dr_q_number(st, 0),
                                          (json_int_t)dr_q_number(st, 1), has_met_items));
 }
