@@ -124,7 +124,8 @@ static void a_passed_connection_serves_only_a_thread_that_asks_for_it(void **sta
 
 static void a_borrowed_connection_comes_back_idle_and_in_utc(void **state)
 {
-    static const char *const enter[] = {"SET time_zone = '+09:00'", "SET LOCAL TimeZone = 'Japan'"};
+    static const char *const enter[] = {"SET time_zone = '+09:00'",
+                                        "SET LOCAL TimeZone = 'Asia/Tokyo'"};
     static const char *const offset[] = {"SELECT TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW())",
                                          "SELECT extract(timezone FROM now())::int"};
     (void)state;
