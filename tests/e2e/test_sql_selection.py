@@ -236,12 +236,12 @@ def files_are_read_as_spreadsheets_save_them(db):
 
 @case(*ALL)
 def a_value_with_many_rows_does_not_hide_one_without_any(db):
-    db.fill("owned", "id int PRIMARY KEY, owner varchar(9)",
+    db.fill("shared_by", "id int PRIMARY KEY, owner varchar(9)",
             "n, CASE n WHEN 1 THEN 'a ' WHEN 2 THEN 'b' ELSE 'c' END", 9)
     options = "--keys-column", "owner", "--allow-scan"
-    assert " 1 of the 3 " in purge_listed(db, "owned", "b\nc\nnobody\n", *options)
-    assert " of the 1 " not in purge_listed(db, "owned", '"a "\n', *options, "--allow-all")
-    assert count(db, "owned") == 0
+    assert " 1 of the 3 " in purge_listed(db, "shared_by", "b\nc\nnobody\n", *options)
+    assert " of the 1 " not in purge_listed(db, "shared_by", '"a "\n', *options, "--allow-all")
+    assert count(db, "shared_by") == 0
 
 
 @case("sqlite")
