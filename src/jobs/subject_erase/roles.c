@@ -341,7 +341,7 @@ static bool is_mentioning_field(const struct subject_search *s, const struct sub
         is_found = is_found || (has_field(site, &p->lookup[i], name) &&
                                 (is_called_so || p->lookup[i].source != NULL));
     }
-    for (size_t i = 0; site->root != site && i < s->reference_count; i++) {
+    for (size_t i = 0; site->root != site && site->table != NULL && i < s->reference_count; i++) {
         const struct subject_reference *r = &s->reference[i];
         is_found = is_found || (r->table == site->table && has_column(r->table, r->key, name) &&
                                 (is_called_so || !subject_role_owns(s, r)));
