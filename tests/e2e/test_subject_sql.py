@@ -372,6 +372,33 @@ def a_reused_id_is_not_the_same_person(s):
     assert (s.rows("pupils", "id = 2", "email"), len(s.rows("essays"))) == (["first@p"], 1)
 
 
+@case("sqlite", "mariadb", long=ALL)
+def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
+    kind = {"postgres": "timestamptz", "sqlite": "text"}.get(s.kind, "timestamp(3) NULL")
+    s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email text, created_at {kind});
+        CREATE TABLE visits (id int PRIMARY KEY, member_id int, {refers("member_id", "members")});""")
+    s.write_map("\n  members: {store: db, find: [{email: email}, {id: id}]}")
+    first, backdated = "'2020-05-01 10:00:00.250'", "'2019-01-01 00:00:00'"
+    mask = ("sql", "mask", "--url", s.url, "--table", "members", "--where", "id > 0", "--allow-scan", "--whole-table")
+    for way, created, is_theirs in (("restore", first, True), ("restore", backdated, False), ("restore", "NULL", False),
+                                    ("rollback", first, True), ("rollback", backdated, False),
+                                    ("email=null", first, True), ("email=null", backdated, False),
+                                    ("created_at=null", backdated, True)):
+        s.sql(f"""DELETE FROM visits; DELETE FROM members; INSERT INTO visits VALUES (1, NULL);
+            INSERT INTO members VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); UPDATE visits SET member_id = 2;""")
+        shutil.rmtree(s.data, ignore_errors=True)
+        purge(s, "visits", "id = 1", "--whole-table")
+        if "=" in way:
+            s.drover(*mask, "--mask", way, "--yes")
+        else:
+            purge(s, "members", "id > 0", "--whole-table")
+            s.drover(way, "2", *["id=1"] * (way == "restore" and not is_theirs), "--yes")
+        s.sql(f"DELETE FROM members WHERE id = 2; INSERT INTO members VALUES (2, 'new@m', {created});")
+        s.subject("erase", "email=new@m", "--yes")
+        shown = [len(json.JSONDecoder().raw_decode(s.drover("archive", "show", op, "--json"))[0]["rows"]) for op in "12"]
+        assert shown == [not is_theirs, 1 + (not is_theirs) - (way == "created_at=null")], (way, created, shown)
+
+
 @case("sqlite")
 def a_wrong_map_is_refused_with_its_line(s):
     s.sql("CREATE TABLE t (id int PRIMARY KEY, email text); CREATE TABLE u (id int PRIMARY KEY);")

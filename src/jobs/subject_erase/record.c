@@ -317,6 +317,26 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
     json_decref(others);
 }
 
+/* The time of its creation tells a person's row from another one with the same key. */
+static void add_creations(struct recorder *r, const struct subject_site *site, json_t *place)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    dr_str_addf(&text, "%s.%s", site->name, site->joined);
+    json_t *set = set_of(r, r->bound, dr_str_text(&text));
+    subject_put(r->search, place, "created", json_string(site->joined));
+    for (size_t i = 0; subject_ok(r->search) && i < json_array_size(site->rows); i++) {
+        const json_t *row = json_array_get(site->rows, i);
+        const char *key = dr_json_get_text(row, dr_json_get_text(place, "key"));
+        const char *time = dr_json_get_text(row, site->joined);
+        if (key != NULL && time != NULL) {
+            dr_str_clear(&text);
+            dr_str_addf(&text, "%s\n%s", key, time);
+            subject_put(r->search, set, key, json_true());
+            subject_put(r->search, set, dr_str_text(&text), json_true());
+        }
+    }
+}
+
 /* An archived row of the table of addresses gives the person's further ones, by a second place. */
 static void add_further(struct recorder *r, const struct subject_site *site, json_t *place)
 {
@@ -358,9 +378,10 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
     const bool is_people =
         site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
     subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
-    if (site->is_person && site->table != NULL &&
-        (site->joined != NULL || !subject_key_may_recur(site->table))) {
-        subject_put(r->search, place, "knows_owners", json_true());
+    if (site->joined != NULL) {
+        add_creations(r, site, place);
+    } else if (site->is_person && site->table != NULL && !subject_key_may_recur(site->table)) {
+        subject_put(r->search, place, "key_is_final", json_true());
     }
     if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
         subject_put(r->search, place, "distance", json_integer(weight.distance));

@@ -44,8 +44,9 @@
  *   finds the values that only archives have, so their list may be empty.
  * - shares: the part of `gives` whose values need not be unique.
  * - person: whether each item is a person; optional.
- * - knows_owners: the key of a person is never given out again, or `former` has the time at which
- *   their row was created; optional.
+ * - key_is_final: the key of a person is never given out again; optional.
+ * - created: otherwise the column with the time of their row's creation; optional. `bound` then has
+ *   "PLACE.COLUMN", with "KEY" and "KEY\nTIME" for each row that has a time.
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.

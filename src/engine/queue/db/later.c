@@ -8,39 +8,39 @@
 #include "base/json_build.h"
 #include "engine/queue/db/queue_private.h"
 
-struct reading {
-    struct dr_later_ops *out;
-    dr_wall_ms since;
-};
-
 static void take_returns(struct queue_statement *st, void *arg)
 {
-    struct reading *r = arg;
-    r->since = dr_q_number(st, 0);
-    r->out->returns = (uint64_t)dr_q_number(st, 1);
-    r->out->was_complete = dr_q_number(st, 2) != 0;
-    r->out->back_since = dr_q_number(st, 3);
+    struct dr_later_ops *l = arg;
+    l->since = dr_q_number(st, 0);
+    l->returns = (uint64_t)dr_q_number(st, 1);
+    l->was_complete = dr_q_number(st, 2) != 0;
+    l->back_since = dr_q_number(st, 3);
+}
+
+enum dr_code dr_queue_returns(struct dr_queue *q, int64_t op_id, struct dr_later_ops *out,
+                              struct dr_err *err)
+{
+    *out = (struct dr_later_ops){0};
+    return dr_q_each(&q->r, take_returns, out, err, returns_sql, "i", op_id);
 }
 
 static void take_op(struct queue_statement *st, void *arg)
 {
-    struct reading *r = arg;
+    struct dr_later_ops *l = arg;
     const dr_wall_ms ended_at = dr_q_number(st, 2);
-    const bool has_met_items =
-        r->out->back_since > 0 &&
-        (r->out->back_since == r->since || ended_at == 0 || ended_at >= r->out->back_since);
-    dr_json_push(&r->out->ops, json_pack("[I, I, b]", (json_int_t)dr_q_number(st, 0),
-                                         (json_int_t)dr_q_number(st, 1), has_met_items));
+    const bool has_met_items = l->back_since > 0 && (l->back_since == l->since || ended_at == 0 ||
+                                                     ended_at >= l->back_since);
+    dr_json_push(&l->ops, json_pack("[I, I, b]", (json_int_t)dr_q_number(st, 0),
+                                    (json_int_t)dr_q_number(st, 1), has_met_items));
 }
 
 enum dr_code dr_queue_later_ops(struct dr_queue *q, int64_t op_id, dr_wall_ms ignored_until,
                                 struct dr_later_ops *out, struct dr_err *err)
 {
-    struct reading r = {.out = out};
-    *out = (struct dr_later_ops){.ops = json_array()};
-    DR_TRY(dr_q_each(&q->r, take_returns, &r, err, returns_sql, "i", op_id));
+    DR_TRY(dr_queue_returns(q, op_id, out, err));
+    out->ops = json_array();
     if (out->returns > 0) {
-        DR_TRY(dr_q_each(&q->r, take_op, &r, err, later_operations_sql, "iii", op_id, r.since,
+        DR_TRY(dr_q_each(&q->r, take_op, out, err, later_operations_sql, "iii", op_id, out->since,
                          ignored_until));
     }
     return out->ops == NULL ? dr_fail_text(err) : DR_OK;
