@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The routes of legal holds. Runs in the connection's thread. */
 #include "api/api_private.h"
+#include "engine/expiry/erasures.h"
 #include "engine/legal/legal_hold.h"
 
 enum dr_code dr_api_legal_holds(struct dr_call *c, struct dr_err *err)
@@ -35,5 +36,7 @@ enum dr_code dr_api_release_legal_hold(struct dr_call *c, struct dr_err *err)
         DR_TRY(dr_jr_finish(&jr));
     }
     c->status = MHD_HTTP_OK;
-    return dr_legal_hold_release(c->api->serve->queue, c->param, reason, c->who, &c->reply, err);
+    DR_TRY(dr_legal_hold_release(c->api->serve->queue, c->param, reason, c->who, &c->reply, err));
+    dr_erasure_remind(c->api->serve->queue, c->reply);
+    return DR_OK;
 }

@@ -62,13 +62,18 @@ static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_e
     return DR_OK;
 }
 
-static void print_added(struct dr_cli *c, const json_t *record)
+static void put_warnings(const json_t *record)
 {
     const json_t *warnings = json_object_get(record, "warnings");
-    struct dr_str out = {0};
     for (size_t i = 0; i < json_array_size(warnings); i++) {
         dr_cli_warn("%s", json_string_value(json_array_get(warnings, i)));
     }
+}
+
+static void print_added(struct dr_cli *c, const json_t *record)
+{
+    struct dr_str out = {0};
+    put_warnings(record);
     dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
     dr_print_count(&out, items_of(record));
     dr_str_add(&out, items_of(record) == 1 ? " item in " : " items in ");
@@ -172,30 +177,14 @@ enum dr_code dr_cli_legal_list(struct dr_cli *c, int *exit_out, struct dr_err *e
     return DR_OK;
 }
 
-/* No later run makes up for an erasure, as one does for a policy. */
-static void warn_of_erasures(struct dr_cli *c, const json_t *hold)
-{
-    DR_AUTO(json) json_t *list = NULL;
-    struct dr_err ignored = {0};
-    const bool has_list = dr_erasure_list(c->queue, NULL, &list, &ignored) == DR_OK;
-    for (size_t i = 0; has_list && i < json_array_size(list); i++) {
-        const json_t *e = json_array_get(list, i);
-        if (dr_json_get_count(e, "held") > 0 &&
-            strcmp(dr_json_get_string(e, "done_at"), dr_json_get_string(hold, "added_at")) >= 0) {
-            dr_cli_warn(
-                "erasure %lld has left items because of legal holds; erase its people again",
-                (long long)dr_json_get_integer(e, "operation"));
-        }
-    }
-}
-
 enum dr_code dr_cli_legal_release(struct dr_cli *c, int *exit_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *record = NULL;
     DR_TRY(dr_cli_queue(c, true, err));
     DR_TRY(dr_legal_hold_release(c->queue, c->word[0], dr_args_text(c->args, "reason", NULL),
                                  c->who, &record, err));
-    warn_of_erasures(c, record);
+    dr_erasure_remind(c->queue, record);
+    put_warnings(record);
     if (c->is_json) {
         return dr_cli_put_json(json_incref(record), err);
     }

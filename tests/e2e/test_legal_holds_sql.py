@@ -307,7 +307,8 @@ def adding_and_releasing_need_their_own_role(s):
         assert call("boss", "/legal-holds/h/release", {})[0] == 403
         add = "legal-hold", "add", "other", "--url", s.url, "--table", "served", "--reason", "case 18"
         assert json.loads(command("counsel", *add).stdout)["items"] == 510
-        assert call("counsel", "/legal-holds/h/release", {"reason": "settled"})[1]["released_by"] == "api:counsel"
+        released = call("counsel", "/legal-holds/h/release", {"reason": "settled"})[1]
+        assert (released["released_by"], released["warnings"]) == ("api:counsel", [])
         assert [len(call("boss", "/legal-holds" + query)[1]["legal_holds"]) for query in ("", "?all=1")] == [1, 2]
 
 

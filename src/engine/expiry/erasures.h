@@ -29,6 +29,9 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
  * erasures of that person. */
 DR_MUST enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t **out,
                                      struct dr_err *err);
+/* No later run makes up for an erasure, as one does for a policy. So the record of a released legal
+ * hold gets "warnings" with the erasures that have left held items since it was added. */
+void dr_erasure_remind(struct dr_queue *q, json_t *hold);
 
 /* The hashes of all erasures that are done, with their keys. An import takes them as final, and
  * skips those that it knows. */

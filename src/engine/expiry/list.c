@@ -2,6 +2,7 @@
 /* Shows erasures, and copies their hashes out of the state and into it. No state; any thread. */
 #include <string.h>
 
+#include "base/date.h"
 #include "base/json_build.h"
 #include "engine/custody/certificate.h"
 #include "engine/expiry/expiry_private.h"
@@ -189,6 +190,41 @@ enum dr_code dr_erasure_list(struct dr_queue *q, const json_t *identity, json_t 
     *out = rc == DR_OK ? json_incref(l.list) : NULL;
     json_decref(l.list);
     return rc;
+}
+
+struct reminder {
+    struct dr_queue *queue;
+    dr_wall_ms since;
+    json_t *warnings;
+};
+
+static enum dr_code remind(void *arg, const struct dr_erasure *e, struct dr_err *err)
+{
+    struct reminder *r = arg;
+    DR_AUTO(json) json_t *facts = NULL;
+    struct dr_err ignored = {0};
+    if (erasure_is_done(e) && e->op_id != 0 && e->done_at >= r->since &&
+        dr_certificate_read(r->queue, e->op_id, &facts, &ignored) == DR_OK &&
+        dr_json_get_integer(facts, "held") > 0) {
+        dr_json_push(&r->warnings, json_sprintf("erasure %" PRId64 " has left items because of "
+                                                "legal holds; erase its people again",
+                                                e->op_id));
+    }
+    return DR_OK;
+}
+
+/* The hold is released by now, so a failure is only a warning too. */
+void dr_erasure_remind(struct dr_queue *q, json_t *hold)
+{
+    struct dr_date added = {0};
+    struct dr_err why = {0};
+    (void)dr_parse_date(dr_json_get_string(hold, "added_at"), &added);
+    struct reminder r = {q, added.seconds * DR_SECOND_MS, json_array()};
+    if (dr_queue_each_erasure(q, 0, remind, &r, &why) != DR_OK) {
+        dr_json_push(&r.warnings, json_string("erasures could not be checked for held items; see "
+                                              "drover subject list"));
+    }
+    (void)json_object_set_new(hold, "warnings", r.warnings);
 }
 
 /* ---- a copy outside the state ---- */

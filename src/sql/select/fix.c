@@ -482,8 +482,8 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
         if (strcmp(x->ranking.part[i]->base_type, "timestamp") == 0 && !strchr("+-", *s->zone)) {
             x->fixed->warning[DR_SQL_WARNS_OF_REPEATED_HOUR] =
                 "a parent's TIMESTAMP may lie in the hour that the clock repeats, and its rows "
-                "then "
-                "stay; to reach them, write the job's times in UTC and add --where-timezone UTC";
+                "then stay; to reach them, write the job's times in UTC and add "
+                "--where-timezone UTC";
         }
     }
     return DR_OK;
