@@ -41,7 +41,7 @@ static void note_damage(struct segments *s, const struct dr_err *why)
         dr_copy_text(s->first_damage, sizeof s->first_damage, why->msg);
     }
     if (s->is_verify) {
-        (void)fprintf(stderr, "drover: %s\n", why->msg);
+        dr_cli_complain("%s", why->msg);
     }
 }
 

@@ -17,7 +17,6 @@ static const struct {
     int colour;
     bool is_status; /* it follows an operation's number or "status:" */
 } words[] = {
-    {"drover: warning:", YELLOW, false},
     {"warning", YELLOW, false},
     {"drover:", RED, false},
     {"UNHEALTHY", RED, false},

@@ -64,7 +64,7 @@ static void warn(void *arg, const char *message)
     struct job *job = arg;
     DR_AUTO(str) struct dr_str line = {0};
     add_printable(message, strlen(message), &line);
-    (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&line));
+    dr_cli_warn("%s", dr_str_text(&line));
     dr_json_push(&job->warnings, dr_show_text_json(message));
 }
 

@@ -517,8 +517,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     }
     if (op.status == DR_O_PAUSED && !dr_op_is_paused_by_person(&op) && c->is_quiet &&
         c->is_following) {
-        (void)fprintf(stderr, "drover: operation %lld is paused: %s\n", (long long)op_id,
-                      op.wish_reason);
+        dr_cli_complain("operation %lld is paused: %s", (long long)op_id, op.wish_reason);
     }
     if (*exit_out == DR_EXIT_BLOCKED && c->is_quiet) {
         dr_cli_complain("operation %lld is %s; see drover explain %lld", (long long)op_id,

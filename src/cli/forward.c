@@ -74,7 +74,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
         *err = own;
         return own.code;
     }
-    (void)fprintf(stderr, "drover: %s\n", own.msg);
+    dr_cli_complain("%s", own.msg);
     return rc;
 }
 

@@ -63,7 +63,7 @@ static void print_remark(const char *prefix, const json_t *remark)
 {
     DR_AUTO(str) struct dr_str line = {0};
     dr_print_cell(&line, dr_json_get_text_or(remark, "message", "-"), 0, false);
-    (void)fprintf(stderr, "drover: %s%s\n", prefix, dr_str_text(&line));
+    dr_cli_complain("%s%s", prefix, dr_str_text(&line));
 }
 
 static void print_remarks(const struct dr_cli *c, const json_t *a)

@@ -152,9 +152,8 @@ static void advise(const struct dr_cli *c, const char *path, bool is_noted)
     }
     if (realpath(c->data_dir, folder) != NULL && dr_starts_with(path, folder) &&
         path[strlen(folder)] == '/') {
-        (void)fputs("drover: warning: the key is inside the data folder, so whoever copies that "
-                    "folder can read its archives\n",
-                    stderr);
+        dr_cli_warn("the key is inside the data folder, so whoever copies that "
+                    "folder can read its archives");
     }
 }
 
@@ -263,7 +262,7 @@ enum dr_code dr_cli_key_list(struct dr_cli *c, int *exit_out, struct dr_err *err
         DR_TRY(dr_custody_count_keys(c->queue, &counts, err));
     }
     if (dr_keyring_settings().key_file != NULL && add_own_rows(&rows, counts, &why) != DR_OK) {
-        (void)fprintf(stderr, "drover: warning: %s\n", why.msg);
+        dr_cli_warn("%s", why.msg);
     }
     while (rows != NULL && json_object_size(counts) > 0) {
         add_row(&rows, counts, json_object_iter_key(json_object_iter(counts)), NULL, "other");

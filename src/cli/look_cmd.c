@@ -42,8 +42,7 @@ static enum dr_code try_queue(struct dr_cli *c, struct dr_err *err)
     enum dr_code rc = c->queue != NULL ? DR_OK : dr_cli_queue(c, true, err);
     if (rc != DR_OK && rc != DR_NOMEM) {
         if (rc != DR_NOT_FOUND) {
-            (void)fprintf(stderr, "drover: warning: erased people are not left out: %s\n",
-                          err->msg);
+            dr_cli_warn("erased people are not left out: %s", err->msg);
         }
         dr_err_clear(err);
         rc = DR_OK;
@@ -141,7 +140,7 @@ enum dr_code dr_cli_report_gaps(json_t *gaps, struct dr_err *err)
             rc = dr_fail(err, DR_REFUSED, "not every archive was searched: %s",
                          dr_json_get_text(gap, "message"));
         } else {
-            (void)fprintf(stderr, "drover: warning: %s\n", dr_str_text(&text));
+            dr_cli_warn("%s", dr_str_text(&text));
         }
     }
     json_decref(gaps);

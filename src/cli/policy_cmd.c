@@ -104,7 +104,7 @@ static enum dr_code open_state(struct dr_cli *c, struct dr_cli_look *look, struc
             rc = is_real ? record(c->queue, set, err) : record_draft(set, look, err);
         }
     } else if (rc == DR_OK && loaded == DR_INPUT) {
-        (void)fprintf(stderr, "drover: warning: the policy file is wrong: %s\n", why.msg);
+        dr_cli_warn("the policy file is wrong: %s", why.msg);
     }
     return rc;
 }
@@ -389,8 +389,8 @@ static enum dr_code measure(struct dr_cli *c, const json_t *list, int *exit_out,
         DR_AUTO(json) json_t *planned = p != NULL ? plan_json(c, p, exit_out) : NULL;
         const json_t *error = json_object_get(planned, "error");
         if (json_is_object(error)) {
-            (void)fprintf(stderr, "drover: policy %s: %s\n", dr_json_get_string(planned, "name"),
-                          dr_json_get_string(error, "message"));
+            dr_cli_complain("policy %s: %s", dr_json_get_string(planned, "name"),
+                            dr_json_get_string(error, "message"));
         } else if (planned != NULL) {
             add_measurement(json_array_get(list, i), json_object_get(planned, "plan"));
         }
@@ -462,7 +462,7 @@ enum dr_code dr_cli_policy_list(struct dr_cli *c, int *exit_out, struct dr_err *
     }
     const char *wrong = dr_json_get_string(json_object_get(answer, "file"), "error");
     if (wrong[0] != '\0') {
-        (void)fprintf(stderr, "drover: warning: these are the policies from before: %s\n", wrong);
+        dr_cli_warn("these are the policies from before: %s", wrong);
     }
     return print_answer(c, json_incref(answer), "policies", columns, fill_policy, err);
 }

@@ -105,15 +105,14 @@ static void say_run(const struct dr_cli *c, const json_t *run)
                                               : "");
         dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
-        (void)fprintf(stderr,
-                      "drover: policy %s is waiting: %s; to go on: drover policy approve %s\n",
-                      name, reason, name);
+        dr_cli_complain("policy %s is waiting: %s; to go on: drover policy approve %s", name,
+                        reason, name);
     } else if (op_id != 0) {
         dr_cli_complain("policy %s: operation %lld is %s after %s; see drover explain %lld", name,
                         op_id, dr_json_get_string(run, "status"), items, op_id);
     } else {
-        (void)fprintf(stderr, "drover: policy %s: %s%s%s\n", name,
-                      dr_json_get_string(run, "status"), reason[0] != '\0' ? ": " : "", reason);
+        dr_cli_complain("policy %s: %s%s%s", name, dr_json_get_string(run, "status"),
+                        reason[0] != '\0' ? ": " : "", reason);
     }
 }
 
@@ -364,9 +363,8 @@ static enum dr_code find_held_back(struct session *s, const struct dr_policy_set
             continue;
         }
         if (dr_policy_has_trouble(policy, DR_POLICY_SUSPENDED)) {
-            (void)fprintf(stderr,
-                          "drover: policy %s is suspended: %s; to go on: drover policy resume %s\n",
-                          name, dr_json_get_string(policy, "reason"), name);
+            dr_cli_complain("policy %s is suspended: %s; to go on: drover policy resume %s", name,
+                            dr_json_get_string(policy, "reason"), name);
             *exit_out = DR_EXIT_REFUSED;
         } else if (dr_parse_instant(dr_json_get_string(policy, "next_run_at"), &at) &&
                    at <= dr_queue_now(s->c->queue) &&

@@ -109,8 +109,8 @@ static enum dr_code do_cleanup(struct dr_cli *c, const struct dr_cleanup *one, s
     } else {
         t->failed++;
         t->first_code = t->first_code == DR_OK ? rc : t->first_code;
-        (void)fprintf(stderr, "drover: cleanup of operation %lld on %s: %s\n",
-                      (long long)one->op_id, one->node, failure.msg);
+        dr_cli_complain("cleanup of operation %lld on %s: %s", (long long)one->op_id, one->node,
+                        failure.msg);
     }
     return dr_queue_cleanup_done(c->queue, one->id, rc == DR_OK ? NULL : failure.msg, err);
 }

@@ -88,7 +88,7 @@ enum dr_code dr_cli_report_op(struct dr_cli *c, int64_t op_id, enum dr_code rc, 
         return wrote;
     }
     /* The operation's own failure takes precedence. */
-    (void)fprintf(stderr, "drover: %s\n", own.msg);
+    dr_cli_complain("%s", own.msg);
     c->place = place;
     return rc;
 }

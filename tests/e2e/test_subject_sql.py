@@ -395,7 +395,8 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
             s.drover(way, "2", *["id=1"] * (way == "restore" and not is_theirs), "--yes")
         s.sql(f"DELETE FROM members WHERE id = 2; INSERT INTO members VALUES (2, 'new@m', {created});")
         s.subject("erase", "email=new@m", "--yes")
-        shown = [len(json.JSONDecoder().raw_decode(s.drover("archive", "show", op, "--json"))[0]["rows"]) for op in "12"]
+        texts = [s.drover("archive", "show", op, "--json") for op in "12"]
+        shown = [len(json.JSONDecoder().raw_decode(text)[0]["rows"]) for text in texts]
         assert shown == [not is_theirs, 1 + (not is_theirs) - (way == "created_at=null")], (way, created, shown)
 
 
