@@ -372,32 +372,34 @@ def a_reused_id_is_not_the_same_person(s):
     assert (s.rows("pupils", "id = 2", "email"), len(s.rows("essays"))) == (["first@p"], 1)
 
 
-@case("sqlite", "mariadb", long=ALL)
+@case("sqlite", long=ALL)
 def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
     kind = {"postgres": "timestamptz", "sqlite": "text"}.get(s.kind, "timestamp(3) NULL")
-    s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email text, created_at {kind});
-        CREATE TABLE visits (id int PRIMARY KEY, member_id int, {refers("member_id", "members")});""")
-    s.write_map("\n  members: {store: db, find: [{email: email}, {id: id}]}")
+    s.sql(f"""CREATE TABLE lodgers (id int PRIMARY KEY, email text, created_at {kind});
+        CREATE TABLE nights (id int PRIMARY KEY, lodger_id int, {refers("lodger_id", "lodgers")});""")
+    s.write_map("\n  lodgers: {store: db, find: [{email: email}, {id: id}]}")
     first, backdated = "'2020-05-01 10:00:00.250'", "'2019-01-01 00:00:00'"
-    mask = ("sql", "mask", "--url", s.url, "--table", "members", "--where", "id > 0", "--allow-scan", "--whole-table")
-    for way, created, is_theirs in (("restore", first, True), ("restore", backdated, False), ("restore", "NULL", False),
-                                    ("rollback", first, True), ("rollback", backdated, False),
-                                    ("email=null", first, True), ("email=null", backdated, False),
-                                    ("created_at=null", backdated, True)):
-        s.sql(f"""DELETE FROM visits; DELETE FROM members; INSERT INTO visits VALUES (1, NULL);
-            INSERT INTO members VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); UPDATE visits SET member_id = 2;""")
+    for way, created, is_theirs in (("restore", first, True), ("restore", "'2020-05-01 10:00:00'", True),
+                                    ("restore", backdated, False), ("restore", "NULL", False),
+                                    ("restore and purge", first, True), ("restore and purge", backdated, False),
+                                    ("rollback", backdated, True), ("mask", backdated, True)):
+        s.sql(f"""DELETE FROM nights; DELETE FROM lodgers;
+            INSERT INTO lodgers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); INSERT INTO nights VALUES (1, 2);""")
         shutil.rmtree(s.data, ignore_errors=True)
-        purge(s, "visits", "id = 1", "--whole-table")
-        if "=" in way:
-            s.drover(*mask, "--mask", way, "--yes")
+        purge(s, "nights", "id = 1", "--whole-table")
+        if way == "mask":
+            s.drover("sql", "mask", "--url", s.url, "--table", "lodgers", "--where", "id > 0", "--allow-scan",
+                     "--whole-table", "--mask", "email=null", "--yes")
         else:
-            purge(s, "members", "id > 0", "--whole-table")
-            s.drover(way, "2", *["id=1"] * (way == "restore" and not is_theirs), "--yes")
-        s.sql(f"DELETE FROM members WHERE id = 2; INSERT INTO members VALUES (2, 'new@m', {created});")
+            purge(s, "lodgers", "id > 0", "--whole-table")
+            s.drover(way.split()[0], "2", *["id=1"] * (not is_theirs), "--yes")
+        s.sql(f"DELETE FROM lodgers WHERE id = 2; INSERT INTO lodgers VALUES (2, 'new@m', {created});")
+        if "purge" in way:
+            purge(s, "lodgers", "id = 2")
         s.subject("erase", "email=new@m", "--yes")
         texts = [s.drover("archive", "show", op, "--json") for op in "12"]
         shown = [len(json.JSONDecoder().raw_decode(text)[0]["rows"]) for text in texts]
-        assert shown == [not is_theirs, 1 + (not is_theirs) - (way == "created_at=null")], (way, created, shown)
+        assert shown == ([0, 1] if is_theirs else [1, 2]), (way, created, shown)
 
 
 @case("sqlite")

@@ -3,6 +3,7 @@
  * identifier, and how each site is matched. Pure. */
 #include <string.h>
 
+#include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 
 enum { PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
@@ -317,22 +318,15 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
     json_decref(others);
 }
 
-/* The time of its creation tells a person's row from another one with the same key. */
-static void add_creations(struct recorder *r, const struct subject_site *site, json_t *place)
+static void add_creations(struct recorder *r, const struct subject_site *site)
 {
-    DR_AUTO(str) struct dr_str text = {0};
-    dr_str_addf(&text, "%s.%s", site->name, site->joined);
-    json_t *set = set_of(r, r->bound, dr_str_text(&text));
-    subject_put(r->search, place, "created", json_string(site->joined));
-    for (size_t i = 0; subject_ok(r->search) && i < json_array_size(site->rows); i++) {
+    const char *key = site->table->column[site->table->key.at[0]].name;
+    for (size_t i = 0; i < json_array_size(site->rows); i++) {
         const json_t *row = json_array_get(site->rows, i);
-        const char *key = dr_json_get_text(row, dr_json_get_text(place, "key"));
-        const char *time = dr_json_get_text(row, site->joined);
-        if (key != NULL && time != NULL) {
-            dr_str_clear(&text);
-            dr_str_addf(&text, "%s\n%s", key, time);
-            subject_put(r->search, set, key, json_true());
-            subject_put(r->search, set, dr_str_text(&text), json_true());
+        if (dr_erasure_add_creation(dr_json_get_text(row, key), dr_json_get_text(row, site->joined),
+                                    &r->text)) {
+            subject_put(r->search, set_of(r, r->bound, site->name), r->text.data, json_true());
+            dr_str_clear(&r->text);
         }
     }
 }
@@ -379,7 +373,7 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
     subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
     if (site->joined != NULL) {
-        add_creations(r, site, place);
+        subject_put(r->search, place, "created", json_string(site->joined));
     } else if (site->is_person && site->table != NULL && !subject_key_may_recur(site->table)) {
         subject_put(r->search, place, "key_is_final", json_true());
     }
@@ -519,6 +513,9 @@ json_t *subject_record(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {
             add_lookup(&r, s->site[i], &s->site[i]->place->lookup[k]);
+        }
+        if (s->site[i]->joined != NULL) {
+            add_creations(&r, s->site[i]);
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {

@@ -45,8 +45,8 @@
  * - shares: the part of `gives` whose values need not be unique.
  * - person: whether each item is a person; optional.
  * - key_is_final: the key of a person is never given out again; optional.
- * - created: otherwise the column with the time of their row's creation; optional. `bound` then has
- *   "PLACE.COLUMN", with "KEY" and "KEY\nTIME" for each row that has a time.
+ * - created: otherwise the column with the time of their row's creation; optional. `bound` then
+ * also has what dr_erasure_add_creation gives for their rows.
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.
@@ -61,6 +61,11 @@
 #include "engine/privacy/marks/record.h"
 
 struct dr_rows;
+struct dr_str;
+
+/* Appends the text that tells a row from another with its key. False if either is NULL, or `time`
+ * is not one. Pure. */
+bool dr_erasure_add_creation(const char *key, const char *time, struct dr_str *out);
 
 /* Adds to the records what only archives know of their people. Call it before an archive goes. It
  * reads every archive that can have such identifiers, once for each erasure. */

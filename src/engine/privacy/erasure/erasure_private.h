@@ -27,15 +27,13 @@ static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, cons
                                     .op_id = op != NULL ? op->id : 0,
                                     .has_conflicts = op != NULL && op->items_conflict > 0};
 }
-bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column); /* NULL: any */
-enum erasure_fate {
-    ERASURE_UNDECIDED,
-    ERASURE_LASTED,   /* it is an earlier state of an erased person's own item */
-    ERASURE_REPLACED, /* it has their key, but another time of creation */
-};
-DR_MUST enum dr_code erasure_item_fate(struct erasure_returns *r, struct erasure_item *item,
-                                       const struct erasure_marks *m, enum erasure_fate *out,
-                                       struct dr_err *err);
+bool erasure_row_is_masked(const struct dr_archived_row *row);
+/* As dr_erasure_add_creation, for an item of the place. */
+bool erasure_item_add_creation(struct erasure_item *item, const json_t *place, struct dr_str *out);
+/* Whether the item is an earlier state of an erased person's own item. */
+DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
+                                             const struct erasure_marks *m, bool *has_out,
+                                             struct dr_err *err);
 
 /* ---- release.c ---- */
 

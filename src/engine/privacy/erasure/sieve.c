@@ -338,9 +338,9 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
             }
         }
         if (*out != ERASURE_THEIRS) {
-            enum erasure_fate fate = ERASURE_UNDECIDED;
-            rc = erasure_item_fate(&s->returns, &item, m, &fate, err);
-            *out = fate == ERASURE_LASTED ? ERASURE_THEIRS : *out;
+            bool has_lasted = false;
+            rc = erasure_item_has_lasted(&s->returns, &item, m, &has_lasted, err);
+            *out = has_lasted ? ERASURE_THEIRS : *out;
         }
     }
     item.has_failed |= !join_file(s, row, out);

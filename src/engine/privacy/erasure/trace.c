@@ -196,6 +196,10 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
         }
     }
     add_combinations(&g);
+    DR_AUTO(str) struct dr_str creation = {0};
+    if (t->pass == PASS_OWN && erasure_item_add_creation(item, place, &creation)) {
+        add_to(&g, m->bound, g.place, creation.data, creation.len, 0);
+    }
     if (t->is_live && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
         note_live(&g, t->noticed.live, dr_json_get_text(gives, key), op->id);
     }
@@ -301,23 +305,23 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     return false;
 }
 
-/* A row that was masked or rolled back is still live, so it is not taken for another person.
- * After a conflict it may not be, and a stranger's rows must not be withheld. */
-static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool is_settled,
+static enum dr_code follow_item(struct tracing *t, const struct dr_op *op,
                                 struct erasure_returns *r, struct erasure_item *item,
                                 struct dr_err *err)
 {
     for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-        enum erasure_fate fate = ERASURE_UNDECIDED;
-        DR_TRY(t->pass == PASS_OTHERS ? erasure_item_fate(r, item, m, &fate, err) : DR_OK);
-        if (t->pass == PASS_OWN || fate == ERASURE_REPLACED ||
-            (fate != ERASURE_LASTED && !is_settled)) {
+        bool has_lasted = false;
+        DR_TRY(t->pass == PASS_OTHERS ? erasure_item_has_lasted(r, item, m, &has_lasted, err)
+                                      : DR_OK);
+        if (!has_lasted) {
             follow_row(t, op, m, item);
         }
     }
     return DR_OK;
 }
 
+/* A row that was masked or rolled back is still live, so it is not taken for another person.
+ * After a conflict it may not be, and a stranger's rows must not be withheld. */
 static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
@@ -325,15 +329,17 @@ static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, stru
     struct erasure_returns returns = erasure_returns_of(t->queue, op);
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
     enum dr_code rc = DR_OK;
-    bool is_masked = false;
     for (uint64_t n = 0;
          rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
-        is_masked = n == 0 ? erasure_row_is_masked(row, NULL) : is_masked;
-        t->is_live = is_masked || op->status == DR_O_ROLLED_BACK;
-        const bool is_settled = is_masked || (t->is_live && !returns.has_conflicts);
+        t->is_live =
+            n == 0 ? op->status == DR_O_ROLLED_BACK || erasure_row_is_masked(row) : t->is_live;
+        if (t->is_live && t->pass != PASS_OWN &&
+            (!returns.has_conflicts || erasure_row_is_masked(row))) {
+            break;
+        }
         struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
-        rc = follow_item(t, op, is_settled, &returns, &item, err);
+        rc = follow_item(t, op, &returns, &item, err);
         const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
         rc = rc != DR_OK ? rc : ended;
     }
