@@ -17,20 +17,11 @@ static const struct {
     int colour;
     bool is_status; /* it follows an operation's number or "status:" */
 } words[] = {
-    {"warning", YELLOW, false},
-    {"drover:", RED, false},
-    {"UNHEALTHY", RED, false},
-    {"ISSUE", RED, false},
-    {"healthy", GREEN, false},
-    {"DRY RUN", BOLD, false},
-    {"undo: NONE", RED, false},
-    {"undo:", BOLD, false},
-    {"done", GREEN, true},
-    {"blocked", RED, true},
-    {"rollback blocked", RED, true},
-    {"paused", YELLOW, true},
-    {"stopped", YELLOW, true},
-    {"interrupted", YELLOW, true},
+    {"warning", YELLOW, false}, {"drover:", RED, false},         {"UNHEALTHY", RED, false},
+    {"ISSUE", RED, false},      {"healthy", GREEN, false},       {"DRY RUN", BOLD, false},
+    {"undo: NONE", RED, false}, {"undo:", BOLD, false},          {"done", GREEN, true},
+    {"blocked", RED, true},     {"rollback blocked", RED, true}, {"paused", YELLOW, true},
+    {"stopped", YELLOW, true},  {"interrupted", YELLOW, true},
 };
 
 static bool is_out_coloured, is_err_coloured;

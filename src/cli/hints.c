@@ -9,9 +9,7 @@
 #include "base/words.h"
 #include "cli/cli_private.h"
 
-enum { OPTIONS_BYTES = 2048 };
-
-static char options[OPTIONS_BYTES];
+static struct dr_str options; /* lives as long as the process */
 static bool has_hints_in_output;
 
 static void add_for_shell(const char *text, struct dr_str *out)
@@ -32,22 +30,20 @@ void dr_cli_aim_hints(const struct dr_cli *c)
     static const char *const names[] = {"data",    "config",   "state",     "server",
                                         "archive", "key-file", "token-file"};
     char url[DR_URL_BYTES];
-    DR_AUTO(str) struct dr_str all = {0};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    const bool is_daemon = dr_command_is(c->command, "serve"); /* its clients add their own */
+    dr_str_clear(&options);
+    for (size_t i = 0; !is_daemon && i < sizeof names / sizeof names[0]; i++) {
         const struct dr_given *given =
             dr_args_given(c->args, dr_option_find(dr_global_options(), names[i]));
         const char *text = given == NULL                    ? NULL
                            : strcmp(names[i], "state") == 0 ? dr_or_empty(c->state_url)
                                                             : given->text;
         if (text != NULL) {
-            dr_str_addf(&all, " --%s ", names[i]);
+            dr_str_addf(&options, " --%s ", names[i]);
             const bool is_url = dr_is_listed(names[i], "state server archive");
-            add_for_shell(is_url ? dr_secret_hide_url(text, url, sizeof url) : text, &all);
+            add_for_shell(is_url ? dr_secret_hide_url(text, url, sizeof url) : text, &options);
         }
     }
-    /* A daemon's clients add their own. */
-    const bool fits = all.len < sizeof options && !dr_command_is(c->command, "serve");
-    dr_copy_text(options, sizeof options, fits ? dr_str_text(&all) : "");
     has_hints_in_output = !c->is_json && (dr_command_is(c->command, "explain") ||
                                           dr_command_is(c->command, "report") ||
                                           dr_command_is(c->command, "quarantine list"));
@@ -76,13 +72,13 @@ static const char *skip_command(const char *at)
 
 const char *dr_cli_complete_hints(const char *text, bool is_output, struct dr_str *buffer)
 {
-    if (options[0] == '\0' || (is_output && !has_hints_in_output)) {
+    if (options.len == 0 || (is_output && !has_hints_in_output)) {
         return text;
     }
     for (const char *at = text; (at = strstr(at, "drover ")) != NULL; at++) {
         const char *end = skip_command(at);
         if (end != NULL) {
-            dr_str_addf(buffer, "%.*s%s", (int)(end - text), text, options);
+            dr_str_addf(buffer, "%.*s%s", (int)(end - text), text, dr_str_text(&options));
             text = end;
         }
     }

@@ -158,6 +158,18 @@ def a_row_that_went_with_the_person_comes_back_without_its_mention(site):
 
 
 @case("sqlite")
+def a_copy_in_another_table_loses_its_mention_too(site):
+    shop = open_shop(site, """
+        CREATE TABLE edits (id INTEGER PRIMARY KEY, editor INT REFERENCES users ON DELETE SET NULL);
+        INSERT INTO edits VALUES (1, 3), (2, 1);""")
+    op = shop.purge("edits", "id > 0")
+    erase(shop, "email=ann@x")
+    shop.json("restore", op, "--table", "edits", "--into", "copy", "--yes")
+    assert (ids(shop, "edits"), ids(shop, "copy")) == ([], [1, 2])
+    assert shop.db.number("SELECT sum(editor) FROM copy") == 1
+
+
+@case("sqlite")
 def a_held_person_is_not_listed_as_simply_erased(site):
     shop = open_shop(site)
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 3",

@@ -457,6 +457,16 @@ def the_undo_can_be_pasted_whatever_the_folder(s):
     same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
 
 
+def the_undo_of_a_daemons_operation_can_be_pasted(s):
+    s.run(PURGE, "id <= 5", "-y")
+    s.env["DROVER_DATA"] = f"{s.folder}/served"
+    s.serve()
+    s.env["DROVER_DATA"] = f"{s.folder}/data"
+    said = s.run(PURGE, "id > 290", "-y", "--server", s.env.pop("DROVER_SERVER")).stderr
+    s.run(re.search(r"drover (rollback .*) \(", said)[1], "-y")
+    same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
+
+
 def a_quiet_policy_tells_of_rows_that_stay(s):
     s.sql("CREATE TABLE old (id INTEGER PRIMARY KEY, at TEXT)")
     s.sql("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES old)")
@@ -466,8 +476,9 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
               "older_than": {"column": "at", "age": "30d"}, "allow_scan": True, "schedule": "@daily"}
     (s.folder / "data").mkdir(exist_ok=True)
     (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": {"p": policy}}))
-    for _ in range(2):  # the second run finds no other row
-        assert "warning: " in s.run("policy run p -y --quiet").stderr
+    for again in range(2):  # the second run finds no other row
+        said = s.run("policy run p -y --quiet").stderr
+        assert "warning: " in said and (again or s.json("report 1")["notes"][0] in said), said
         same(s.sql("SELECT id FROM old"), [(1,), (3,)])
 
 
@@ -528,6 +539,7 @@ CASES = {function.__name__: function for function in (
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
+    the_undo_of_a_daemons_operation_can_be_pasted,
     a_quiet_policy_tells_of_rows_that_stay,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
