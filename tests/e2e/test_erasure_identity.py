@@ -119,6 +119,36 @@ def an_earlier_address_does_not_make_another_person(site):
 
 
 @case("sqlite")
+def a_later_address_does_not_make_another_person(site):
+    dated = "ALTER TABLE users ADD created_at TEXT DEFAULT '2020-01-01';"
+    for identities, way, change, result in (
+            (("email", "id"), "mask", "", "hers"), (("email",), "mask", "", "hers"),
+            (("email", "id"), "rollback", "", "hers"), (("email",), "restore", "", "hers"),
+            (("email", "id"), "mask", "UPDATE users SET created_at = '2021-01-01';", "doubted"),
+            (("email", "id"), "rollback", "ALTER TABLE users DROP created_at;", "doubted"),
+            (("email", "id"), "purge", "DELETE FROM users WHERE id = 3; INSERT INTO users (id) VALUES (3);", "his")):
+        shop = open_shop(site, ORDERS + dated, identities)
+        if way == "mask":
+            shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id = 3", "--mask",
+                      "email=null", "--yes")
+        else:
+            shop.json("restore" if way == "restore" else "rollback", purge(shop, "users", 3), "--yes")
+        if way == "purge":
+            purge(shop, "users", 3)
+        shop.db.sql(change + "UPDATE users SET email = 'new@x' WHERE id = 3; REPLACE INTO orders VALUES (3, 3);"
+                    + "UPDATE users SET created_at = '2022-01-01' WHERE id = 3;" * (way == "purge"))
+        later = shop.purge("users", "id > 1", "--with-children")
+        erasure = erase(shop, "email=ann@x")
+        assert shop.json("status", erasure)["verdict"]["verified"] == (result != "doubted"), (way, change)
+        if result == "doubted":
+            erasure = erase(shop, "id=3")
+        shop.json("subject", "finalize", erasure, "--yes")
+        roll_back(shop, later)
+        back = [1, 2, 3] if result == "his" else [1, 2]
+        assert ids(shop, "users") == ids(shop, "orders") == back, (identities, way, change)
+
+
+@case("sqlite")
 def a_row_that_found_its_key_taken_is_not_its_successors(site):
     for way in "rollback", "restore":
         shop = open_shop(site)

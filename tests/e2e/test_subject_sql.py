@@ -375,27 +375,27 @@ def a_reused_id_is_not_the_same_person(s):
 @case("sqlite", long=ALL)
 def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
     kind = {"postgres": "timestamptz", "sqlite": "text"}.get(s.kind, "timestamp(3) NULL")
-    s.sql(f"""CREATE TABLE lodgers (id int PRIMARY KEY, email text, created_at {kind});
-        CREATE TABLE nights (id int PRIMARY KEY, lodger_id int, {refers("lodger_id", "lodgers")});""")
-    s.write_map("\n  lodgers: {store: db, find: [{email: email}, {id: id}]}")
+    s.sql(f"""CREATE TABLE subscribers (id int PRIMARY KEY, email text, created_at {kind});
+        CREATE TABLE renewals (id int PRIMARY KEY, subscriber_id int, {refers("subscriber_id", "subscribers")});""")
+    s.write_map("\n  subscribers: {store: db, find: [{email: email}, {id: id}]}")
     first, backdated = "'2020-05-01 10:00:00.250'", "'2019-01-01 00:00:00'"
     for way, created, is_theirs in (("restore", first, True), ("restore", "'2020-05-01 10:00:00'", True),
                                     ("restore", backdated, False), ("restore", "NULL", False),
                                     ("restore and purge", first, True), ("restore and purge", backdated, False),
                                     ("rollback", backdated, True), ("mask", backdated, True)):
-        s.sql(f"""DELETE FROM nights; DELETE FROM lodgers;
-            INSERT INTO lodgers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); INSERT INTO nights VALUES (1, 2);""")
+        s.sql(f"""DELETE FROM renewals; DELETE FROM subscribers;
+            INSERT INTO subscribers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); INSERT INTO renewals VALUES (1, 2);""")
         shutil.rmtree(s.data, ignore_errors=True)
-        purge(s, "nights", "id = 1", "--whole-table")
+        purge(s, "renewals", "id = 1", "--whole-table")
         if way == "mask":
-            s.drover("sql", "mask", "--url", s.url, "--table", "lodgers", "--where", "id > 0", "--allow-scan",
+            s.drover("sql", "mask", "--url", s.url, "--table", "subscribers", "--where", "id > 0", "--allow-scan",
                      "--whole-table", "--mask", "email=null", "--yes")
         else:
-            purge(s, "lodgers", "id > 0", "--whole-table")
+            purge(s, "subscribers", "id > 0", "--whole-table")
             s.drover(way.split()[0], "2", *["id=1"] * (not is_theirs), "--yes")
-        s.sql(f"DELETE FROM lodgers WHERE id = 2; INSERT INTO lodgers VALUES (2, 'new@m', {created});")
+        s.sql(f"DELETE FROM subscribers WHERE id = 2; INSERT INTO subscribers VALUES (2, 'new@m', {created});")
         if "purge" in way:
-            purge(s, "lodgers", "id = 2")
+            purge(s, "subscribers", "id = 2")
         s.subject("erase", "email=new@m", "--yes")
         texts = [s.drover("archive", "show", op, "--json") for op in "12"]
         shown = [len(json.JSONDecoder().raw_decode(text)[0]["rows"]) for text in texts]

@@ -273,26 +273,25 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
 /* ---- asking ---- */
 
 /* The search has left such a row alone, because its key may be a newcomer's by now. */
-static void doubt_live(struct subject_search *s, json_t *live)
+static void doubt_live(struct subject_search *s, const struct dr_recollection *r)
 {
     const char *name;
     json_t *keys;
+    int64_t op_id = r->doubted_op;
     json_object_foreach(s->archives->reused, name, keys)
     {
-        for (size_t i = 0; i < json_array_size(keys); i++) {
-            const json_t *op = json_object_get(json_object_get(live, name),
-                                               json_string_value(json_array_get(keys, i)));
-            if (op != NULL) {
-                s->site[0]->is_partial = true;
-                subject_push(
-                    s, s->warnings,
-                    json_sprintf("operation %" JSON_INTEGER_FORMAT " has archived the person "
-                                 "with a %s that is still in use, but no longer with the "
-                                 "given identifiers; if that is the person, name them by it",
-                                 json_integer_value(op), name));
-                return;
-            }
+        for (size_t i = 0; op_id == 0 && i < json_array_size(keys); i++) {
+            op_id = dr_json_get_integer(json_object_get(r->live, name),
+                                        json_string_value(json_array_get(keys, i)));
         }
+    }
+    if (op_id != 0) {
+        s->site[0]->is_partial = true;
+        subject_push(s, s->warnings,
+                     json_sprintf("operation %lld has archived the person with an id that was "
+                                  "still in use afterwards, but no longer with the given "
+                                  "identifiers; if that is the person, name them by it",
+                                  (long long)op_id));
     }
 }
 
@@ -337,7 +336,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     if (count_items(s) > live_items) {
         mark_found(s, r.leads);
     }
-    doubt_live(s, r.live);
+    doubt_live(s, &r);
     json_decref(r.leads);
     json_decref(r.rivals);
     json_decref(r.live);

@@ -45,8 +45,8 @@
  * - shares: the part of `gives` whose values need not be unique.
  * - person: whether each item is a person; optional.
  * - key_is_final: the key of a person is never given out again; optional.
- * - created: otherwise the column with the time of their row's creation; optional. `bound` then
- * also has what dr_erasure_add_creation gives for their rows.
+ * - created: otherwise the column with the time of their row's creation; optional. `bound` also has
+ *   what dr_erasure_add_creation gives for their rows, and the tokens of lasting.c.
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.
@@ -79,10 +79,12 @@ struct dr_recollection {
     /* Is {IDENTIFIER: {}}, and gets as keys the ids of other owners of the people's items, except
      * those whose own item is in an archive. */
     json_t *rivals;
-    /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back. */
+    /* Gets {IDENTIFIER: {KEY: OPERATION}} of own items that were only masked, or have come back; 0
+     * for the others. */
     json_t *live;
-    json_t *shared;  /* gets {IDENTIFIER: {VALUE: true}} that items of others have too */
-    bool has_unread; /* an archive could not be read */
+    int64_t doubted_op; /* one of those, whose key a later archive has without the identifiers */
+    json_t *shared;     /* gets {IDENTIFIER: {VALUE: true}} that items of others have too */
+    bool has_unread;    /* an archive could not be read */
 };
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.

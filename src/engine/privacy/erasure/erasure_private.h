@@ -28,9 +28,14 @@ static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, cons
                                     .has_conflicts = op != NULL && op->items_conflict > 0};
 }
 bool erasure_row_is_masked(const struct dr_archived_row *row);
-/* As dr_erasure_add_creation, for an item of the place. */
-bool erasure_item_add_creation(struct erasure_item *item, const json_t *place, struct dr_str *out);
-/* Whether the item is an earlier state of an erased person's own item. */
+/* Remembers an item that is the person's at that place, and whether it has lasted. */
+DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
+                                           struct erasure_marks *m, const json_t *place,
+                                           struct dr_err *err);
+/* Whether the item is a later state of one that has. */
+bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
+                            const json_t *place);
+/* Whether the item is another state of an erased person's own item. */
 DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
                                              const struct erasure_marks *m, bool *has_out,
                                              struct dr_err *err);

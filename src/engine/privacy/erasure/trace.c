@@ -66,7 +66,8 @@ enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, s
 
 struct gift {
     struct erasure_marks *marks;
-    json_t *plain, *rivals, *shared;
+    json_t *plain, *rivals, *shared, *live;
+    int64_t doubted_op;
     enum pass pass;
     dr_wall_ms at; /* when the row was archived */
     const char *name, *place;
@@ -89,6 +90,9 @@ static bool take_key(void *arg, const char *value, size_t bytes)
     const dr_wall_ms seen =
         erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
     json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
+    const json_t *op = json_object_getn(json_object_get(g->live, g->name), value, bytes);
+    g->doubted_op =
+        g->doubted_op == 0 && sets == m->reused ? json_integer_value(op) : g->doubted_op;
     (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
     if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
         erasure_sets_time(sets, g->name, hash) < g->at) {
@@ -160,16 +164,20 @@ static void add_combinations(struct gift *g)
     }
 }
 
-static void note_live(struct gift *g, json_t *live, const char *name, int64_t op_id)
+/* The person's newest item with the key decides. `op_id` is 0 if that is gone. */
+static void note_live(struct gift *g, const char *name, int64_t op_id)
 {
+    char hash[DR_KEYED_HASH_BYTES];
     const char *key = dr_json_get_text(g->values, name);
-    if (key != NULL) {
+    if (key != NULL && g->live != NULL &&
+        erasure_sets_time(g->marks->seen, name,
+                          erasure_hash(g->marks->stored.key, key, strlen(key), hash)) <= g->at) {
         DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
-        (void)json_object_update_recursive(live, more);
+        (void)json_object_update_recursive(g->live, more);
     }
 }
 
-static void take_gifts(const struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
+static void take_gifts(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
                        struct erasure_item *item, const json_t *place)
 {
     json_t *gives = json_object_get(place, "gives");
@@ -178,6 +186,7 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
                      .shared = t->noticed.shared,
+                     .live = t->noticed.live,
                      .name = dr_json_get_text(gives, key),
                      .place = dr_json_get_text(place, "name"),
                      .pass = t->pass,
@@ -196,12 +205,9 @@ static void take_gifts(const struct tracing *t, const struct dr_op *op, struct e
         }
     }
     add_combinations(&g);
-    DR_AUTO(str) struct dr_str creation = {0};
-    if (t->pass == PASS_OWN && erasure_item_add_creation(item, place, &creation)) {
-        add_to(&g, m->bound, g.place, creation.data, creation.len, 0);
-    }
-    if (t->is_live && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
-        note_live(&g, t->noticed.live, dr_json_get_text(gives, key), op->id);
+    t->noticed.doubted_op = g.doubted_op != 0 ? g.doubted_op : t->noticed.doubted_op;
+    if (t->pass == PASS_OWN && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
+        note_live(&g, dr_json_get_text(gives, key), t->is_live ? op->id : 0);
     }
     item->has_failed |= g.has_failed;
     json_decref(g.values);
@@ -224,7 +230,8 @@ static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
     struct erasure_marks alone = *m;
     alone.next = NULL;
     return is_own_part(op, m) ? erasure_item_fits(item, m, place)
-                              : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS;
+                              : erasure_item_owner(item, &alone, m, place) == ERASURE_THEIRS ||
+                                    erasure_item_continues(item, m, place);
 }
 
 static void note_lead(json_t *leads, struct erasure_item *item, const struct erasure_marks *m,
@@ -268,8 +275,9 @@ static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct
     }
 }
 
-static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
-                       struct erasure_item *item)
+static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct erasure_returns *r,
+                               struct erasure_marks *m, struct erasure_item *item,
+                               struct dr_err *err)
 {
     const uint64_t before = m->added;
     bool is_stranger = t->pass == PASS_OTHERS && !is_own_part(op, m);
@@ -286,9 +294,11 @@ static void follow_row(struct tracing *t, const struct dr_op *op, struct erasure
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             take_gifts(t, op, m, item, place);
             note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
+            DR_TRY(is_stranger ? DR_OK : erasure_item_note_own(r, item, m, place, err));
         }
     }
     t->has_added |= m->added > before;
+    return DR_OK;
 }
 
 static bool gives_identifiers(const struct tracing *t, const struct dr_archived_table *table)
@@ -313,9 +323,7 @@ static enum dr_code follow_item(struct tracing *t, const struct dr_op *op,
         bool has_lasted = false;
         DR_TRY(t->pass == PASS_OTHERS ? erasure_item_has_lasted(r, item, m, &has_lasted, err)
                                       : DR_OK);
-        if (!has_lasted) {
-            follow_row(t, op, m, item);
-        }
+        DR_TRY(has_lasted ? DR_OK : follow_row(t, op, r, m, item, err));
     }
     return DR_OK;
 }
@@ -448,6 +456,7 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
         rc = follow_all(&t, err);
     }
     r->has_unread = t.noticed.has_unread;
+    r->doubted_op = t.noticed.doubted_op;
     erasure_marks_destroy(t.list);
     return rc;
 }
