@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An operation's number means something else in another data folder or daemon. So a suggested
- * command with such a number gets the options that have chosen them. It works on finished text, to
- * cover what the engine and a daemon say too. Set up by the main thread. */
+/* An operation's number or a policy's name means something else in another data folder or daemon.
+ * So a suggested command with one gets the options that have chosen them. It works on finished
+ * text, to cover what the engine and a daemon say too. Set up by the main thread. */
 #include <ctype.h>
 #include <string.h>
 
@@ -27,8 +27,8 @@ static void add_for_shell(const char *text, struct dr_str *out)
 
 void dr_cli_aim_hints(const struct dr_cli *c)
 {
-    static const char *const names[] = {"data",    "config",   "state",     "server",
-                                        "archive", "key-file", "token-file"};
+    static const char *const names[] = {"data",    "config",   "state",      "server",
+                                        "archive", "key-file", "token-file", "policies"};
     char url[DR_URL_BYTES];
     const bool is_daemon = dr_command_is(c->command, "serve"); /* its clients add their own */
     dr_str_clear(&options);
@@ -44,9 +44,26 @@ void dr_cli_aim_hints(const struct dr_cli *c)
             add_for_shell(is_url ? dr_secret_hide_url(text, url, sizeof url) : text, &options);
         }
     }
-    has_hints_in_output = !c->is_json && (dr_command_is(c->command, "explain") ||
-                                          dr_command_is(c->command, "report") ||
-                                          dr_command_is(c->command, "quarantine list"));
+    has_hints_in_output =
+        !c->is_json &&
+        (dr_command_is(c->command, "explain") || dr_command_is(c->command, "report") ||
+         dr_command_is(c->command, "health") || dr_command_is(c->command, "quarantine list"));
+}
+
+/* The end of "policy resume old-mail", or NULL. */
+static const char *skip_named(const char *at)
+{
+    static const char *const forms[] = {"policy approve ", "policy plan ", "policy resume ",
+                                        "policy run ", "policy runs "};
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+        if (dr_starts_with(at, forms[i])) {
+            at += strlen(forms[i]);
+            return dr_starts_with(at, "POLICY") || dr_starts_with(at, "needs ")
+                       ? NULL
+                       : at + strcspn(at, " ,;)\n");
+        }
+    }
+    return dr_starts_with(at, "legal-hold list") ? at + strlen("legal-hold list") : NULL;
 }
 
 /* The end of "drover quarantine retry 7 12", or NULL if `at` begins something else. */
@@ -57,7 +74,7 @@ static const char *skip_command(const char *at)
     (void)snprintf(word, sizeof word, "%.*s", (int)strcspn(at, " "), at);
     if (!dr_is_listed(word, "archive explain quarantine report restore resume rollback run status "
                             "steps stop subject tune")) {
-        return NULL;
+        return skip_named(at);
     }
     at += strlen(word);
     if (dr_is_listed(word, "archive quarantine subject") && *at == ' ') {

@@ -135,7 +135,7 @@ GUESSES = {
     "sql purge --no-delete": "only copies", "sql purge --per c": "--newest-per", "sql purge --before 2020": "--where",
     f"{PURGE} id=1 --keep 10": "--keep-newest", "policy run p -n": "policy plan", "rollback 1 id=4": "restore",
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
-    "policy add": "policy suggest", "--version --data d": "drover version",
+    "legal-hold add h user_id=2": "--where", "policy add": "policy suggest", "--version --data d": "drover version",
     "sql purge x": "help sql purge",  # wording: a command
     "rollback": "OP"}
 
@@ -467,6 +467,16 @@ def the_undo_of_a_daemons_operation_can_be_pasted(s):
     same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
 
 
+def the_advice_for_a_policy_can_be_pasted(s):
+    s.write_policy()
+    there = ("--data", "other", "--policies", s.env.pop("DROVER_POLICIES"))
+    s.run("policy run old -y", *there)
+    s.run("rollback 1 -y", *there)
+    said = s.start("health", *there).communicate()[0]
+    s.run(re.search(r"drover (policy resume .*\.yaml)", said)[1])
+    assert "policy resume" not in s.start("health", *there).communicate()[0]
+
+
 def a_quiet_policy_tells_of_rows_that_stay(s):
     s.sql("CREATE TABLE old (id INTEGER PRIMARY KEY, at TEXT)")
     s.sql("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES old)")
@@ -539,7 +549,7 @@ CASES = {function.__name__: function for function in (
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
-    the_undo_of_a_daemons_operation_can_be_pasted,
+    the_undo_of_a_daemons_operation_can_be_pasted, the_advice_for_a_policy_can_be_pasted,
     a_quiet_policy_tells_of_rows_that_stay,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
