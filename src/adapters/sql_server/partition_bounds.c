@@ -159,7 +159,7 @@ static bool read_span(struct dr_partition *p, const struct key *k, const struct 
     const char **upper = upper_values(p, e->bound);
     const char **lower = is_pg ? values_after(p, e->bound, "FOR VALUES FROM ")
                                : values_after(p, e->below, "VALUES LESS THAN ");
-    if (k->column == NULL || (listed[0] != NULL ? strcmp(k->inverse, "@") != 0 : !upper[0])) {
+    if (listed[0] != NULL ? strcmp(k->inverse, "@") != 0 : !upper[0]) {
         return false;
     }
     out->column = k->column->name;
@@ -297,7 +297,7 @@ static void search_level(struct search *s, const char *id, const struct dr_sql_s
         const struct partition_entry *e = &level.entry[i];
         struct dr_sql_span span = {.outer = outer};
         struct dr_sql_cover cover = {.holds = holds, .arg = p, .is_mariadb = !p->store->is_pg};
-        const bool has_span = read_span(p, &k, e, &span);
+        const bool has_span = k.column != NULL && read_span(p, &k, e, &span);
         bool is_covered = false;
         if (has_span && dr_sql_ok(&p->x)) {
             p->x.rc = dr_sql_covers(&cover, p->spec.where, &span, &is_covered, p->x.err);

@@ -77,7 +77,8 @@ static bool has_wildcard_password(void)
     (void)getpwuid_r(geteuid(), &user, buf, sizeof buf, &found);
     const char *home = is_set("HOME") ? getenv("HOME") : found != NULL ? found->pw_dir : "";
     (void)snprintf(path, sizeof path, "%s/.pgpass", home);
-    const char *file = is_set("PGPASSFILE") ? getenv("PGPASSFILE") : path;
+    const char *given = getenv("PGPASSFILE");
+    const char *file = given != NULL && given[0] != '\0' ? given : path;
     return access(file, R_OK) == 0 &&
            (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
             dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);

@@ -55,7 +55,8 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
     const struct dr_archive_known known = {.frames = d->lease->mark.archive_frames,
                                            .bytes = d->lease->mark.archive_bytes};
     struct dr_archive_writer *own = NULL;
-    if (d->writer == NULL && d->env->undo->restore.mode != DR_RESTORE_WRITE) {
+    if (d->writer == NULL &&
+        (d->env->undo == NULL || d->env->undo->restore.mode != DR_RESTORE_WRITE)) {
         return DR_OK;
     }
     if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {

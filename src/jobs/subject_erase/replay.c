@@ -201,7 +201,7 @@ static void take_people(struct subject_search *s, struct subject_erasure *e, con
     json_t *seen = json_object(), *value;
     const char *name;
     for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
-        json_t *values = json_array_get(found, n % count);
+        json_t *values = json_array_get(found, n < count ? n : n - count);
         const size_t before = json_object_size(seen);
         if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(e->map, values)) {
             continue;

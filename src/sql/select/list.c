@@ -246,7 +246,7 @@ enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_s
     DR_TRY(choose_columns(l, s->list_columns, err));
     DR_TRY(json_is_string(s->list) ? selection_csv_read(l, json_string_value(s->list), err)
                                    : read_array(l, s->list, err));
-    if (l->literal_count == 0) {
+    if (l->literal_count == 0 || l->parts == 0) {
         return DR_OK;
     }
     const size_t key_bytes = l->parts * sizeof *l->literal;
