@@ -149,6 +149,29 @@ def a_later_address_does_not_make_another_person(site):
 
 
 @case("sqlite")
+def a_row_without_an_address_does_not_claim_its_later_state(site):
+    shop = open_shop(site, ORDERS + """ALTER TABLE users ADD created_at TEXT DEFAULT '2020-01-01';
+        UPDATE users SET email = NULL WHERE id = 3;""")
+    roll_back(shop, purge(shop, "users", 3))
+    shop.db.sql("UPDATE users SET email = 'dan@x' WHERE id = 3;")
+    his = purge(shop, "users", 3)
+    shop.db.sql("INSERT INTO users VALUES (3, 'ann@x', '2022-01-01');")
+    purge(shop, "users", 3)
+    erase(shop, "email=ann@x")
+    assert len(shop.json("archive", "show", his, "--table", "orders")["rows"]) == readable(shop, his) == 1
+
+
+@case("sqlite")
+def a_masked_person_who_was_purged_and_restored_is_not_certified_as_absent(site):
+    shop = open_shop(site)
+    shop.json("sql", "mask", "--url", shop.db.url, "--table", "users", "--where", "id = 3", "--mask", "email=null",
+              "--yes")
+    shop.json("restore", purge(shop, "users", 3), "--yes")
+    for person, is_verified in ("email=ann@x", False), ("id=3", True), ("email=ann@x", True):
+        assert shop.json("status", erase(shop, person))["verdict"]["verified"] == is_verified, person
+
+
+@case("sqlite")
 def a_row_that_found_its_key_taken_is_not_its_successors(site):
     for way in "rollback", "restore":
         shop = open_shop(site)

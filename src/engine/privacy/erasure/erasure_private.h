@@ -27,6 +27,7 @@ static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, cons
                                     .op_id = op != NULL ? op->id : 0,
                                     .has_conflicts = op != NULL && op->items_conflict > 0};
 }
+DR_MUST enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err);
 bool erasure_row_is_masked(const struct dr_archived_row *row);
 /* Remembers an item that is the person's at that place, and whether it has lasted. */
 DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,

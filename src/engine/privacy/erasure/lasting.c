@@ -33,26 +33,19 @@ static bool take_text(void *text, const char *value, size_t bytes)
     return true;
 }
 
-/* What tells a person's row from others with its key. False if nothing does, or if no erased person
- * has had that key. */
+/* What tells a person's row from others with its key. False if nothing does, or if the key was not
+ * an erased person's. */
 static bool add_token(struct erasure_item *item, const struct erasure_marks *m, const json_t *place,
                       struct dr_str *out)
 {
-    char hash[DR_KEYED_HASH_BYTES];
-    const char *column = dr_json_get_text(place, "created"), *path = dr_json_get_text(place, "key");
-    const char *name = dr_json_get_text(json_object_get(place, "gives"), path);
+    const char *column = dr_json_get_text(place, "created");
     DR_AUTO(str) struct dr_str key = {0};
     DR_AUTO(str) struct dr_str time = {0};
-    if ((column == NULL && !dr_json_get_flag(place, "key_is_final")) || name == NULL ||
-        erasure_place_does(place, "keep") || !erasure_place_has_table(place, item->row->table)) {
+    if ((column == NULL && !dr_json_get_flag(place, "key_is_final")) ||
+        erasure_place_does(place, "keep") || !erasure_item_has_key(item, m, place)) {
         return false;
     }
-    item->columns = json_object_get(place, "columns");
-    if (!erasure_item_values(item, path, take_text, &key) ||
-        erasure_sets_time(m->sets, name, erasure_hash(m->stored.key, key.data, key.len, hash)) <
-            item->at) {
-        return false;
-    }
+    (void)erasure_item_values(item, dr_json_get_text(place, "key"), take_text, &key);
     if (column == NULL) {
         dr_str_addf(out, "%s\n", dr_str_text(&key));
         return true;
@@ -61,8 +54,8 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m, 
            dr_erasure_add_creation(key.data, time.data, out);
 }
 
-static const json_t *find_bound(const struct erasure_marks *m, const json_t *place,
-                                const struct dr_str *text)
+static json_t *find_bound(const struct erasure_marks *m, const json_t *place,
+                          const struct dr_str *text)
 {
     char hash[DR_KEYED_HASH_BYTES];
     return json_object_get(json_object_get(m->bound, dr_json_get_text(place, "name")),
@@ -90,14 +83,16 @@ bool erasure_item_continues(struct erasure_item *item, const struct erasure_mark
     return since != NULL && json_integer_value(since) < item->at;
 }
 
-static enum dr_code read_returns(struct erasure_returns *r, struct dr_err *err)
+enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err)
 {
     struct dr_later_ops later = {0};
-    const enum dr_code rc = dr_queue_returns(r->queue, r->op_id, &later, err);
-    r->is_read = rc == DR_OK;
-    r->since = later.back_since;
-    r->is_whole = later.was_complete && !r->has_conflicts;
-    return rc;
+    if (!r->is_read && r->op_id != 0) {
+        DR_TRY(dr_queue_returns(r->queue, r->op_id, &later, err));
+        r->is_read = true;
+        r->since = later.back_since;
+        r->is_whole = later.was_complete && !r->has_conflicts;
+    }
+    return DR_OK;
 }
 
 /* No record says which rows a restore has chosen. So a return of only some rows is enough only
@@ -107,9 +102,9 @@ static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *i
                                struct dr_err *err)
 {
     *has_out = erasure_row_is_masked(item->row);
-    if (!*has_out && r->op_id != 0) {
+    if (!*has_out) {
         const dr_wall_ms began = m->stored.record.started_at;
-        DR_TRY(r->is_read ? DR_OK : read_returns(r, err));
+        DR_TRY(erasure_returns_read(r, err));
         *has_out = r->since != 0 && (began == 0 || r->since <= began) &&
                    (r->is_whole || is_same_row(item, m, place));
     }
@@ -131,25 +126,34 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
     return DR_OK;
 }
 
+/* Keeps the oldest time. */
 static void add_bound(struct erasure_item *item, struct erasure_marks *m, const json_t *place,
                       const struct dr_str *text)
 {
-    if (text->len <= ERASURE_VALUE_BYTES_MAX && find_bound(m, place, text) == NULL) {
+    json_t *known = find_bound(m, place, text);
+    if (known == NULL && text->len <= ERASURE_VALUE_BYTES_MAX) {
         item->has_failed |= !erasure_sets_add(m->bound, dr_json_get_text(place, "name"),
                                               m->stored.key, text->data, text->len, item->at);
+        m->added++;
+    } else if (json_integer_value(known) > item->at) {
+        (void)json_integer_set(known, item->at);
         m->added++;
     }
 }
 
+/* A row that fits only by its key may be a former owner's, and must not claim their later rows. */
 enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
                                    struct erasure_marks *m, const json_t *place, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str token = {0};
     bool has_lasted = false;
-    if (!add_token(item, m, place, &token)) {
+    if (!add_token(item, m, place, &token) ||
+        json_object_get(json_object_get(place, "match"), dr_json_get_text(place, "key")) != NULL) {
         return DR_OK;
     }
-    add_bound(item, m, place, &token);
+    if (!dr_json_get_flag(place, "key_is_final")) {
+        add_bound(item, m, place, &token);
+    }
     DR_TRY(ask_lasted(r, item, m, place, &has_lasted, err));
     if (has_lasted) {
         dr_str_add(&token, LASTED);

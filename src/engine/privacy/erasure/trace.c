@@ -164,21 +164,24 @@ static void add_combinations(struct gift *g)
     }
 }
 
-/* The person's newest item with the key decides. `op_id` is 0 if that is gone. */
+/* The person's newest item with the key decides. `op_id` is 0 if that is surely gone. */
 static void note_live(struct gift *g, const char *name, int64_t op_id)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const char *key = dr_json_get_text(g->values, name);
-    if (key != NULL && g->live != NULL &&
-        erasure_sets_time(g->marks->seen, name,
-                          erasure_hash(g->marks->stored.key, key, strlen(key), hash)) <= g->at) {
+    if (key == NULL || g->live == NULL) {
+        return;
+    }
+    (void)erasure_hash(g->marks->stored.key, key, strlen(key), hash);
+    if (erasure_sets_time(g->marks->seen, name, hash) <= g->at ||
+        (op_id != 0 && !erasure_sets_have(g->live, name, key))) {
         DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(g->live, more);
     }
 }
 
-static void take_gifts(struct tracing *t, const struct dr_op *op, struct erasure_marks *m,
-                       struct erasure_item *item, const json_t *place)
+static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_back,
+                       struct erasure_marks *m, struct erasure_item *item, const json_t *place)
 {
     json_t *gives = json_object_get(place, "gives");
     const char *key = dr_json_get_text(place, "key");
@@ -186,7 +189,7 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, struct erasure
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
                      .shared = t->noticed.shared,
-                     .live = t->noticed.live,
+                     .live = op->parent_id == 0 ? t->noticed.live : NULL,
                      .name = dr_json_get_text(gives, key),
                      .place = dr_json_get_text(place, "name"),
                      .pass = t->pass,
@@ -206,7 +209,7 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, struct erasure
     }
     add_combinations(&g);
     t->noticed.doubted_op = g.doubted_op != 0 ? g.doubted_op : t->noticed.doubted_op;
-    if (t->pass == PASS_OWN && op->parent_id == 0 && dr_json_get_flag(place, "person")) {
+    if (t->pass == PASS_OWN && (t->is_live || !may_be_back) && dr_json_get_flag(place, "person")) {
         note_live(&g, dr_json_get_text(gives, key), t->is_live ? op->id : 0);
     }
     item->has_failed |= g.has_failed;
@@ -292,7 +295,8 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
         }
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
-            take_gifts(t, op, m, item, place);
+            DR_TRY(erasure_returns_read(r, err));
+            take_gifts(t, op, r->since != 0, m, item, place);
             note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
             DR_TRY(is_stranger ? DR_OK : erasure_item_note_own(r, item, m, place, err));
         }
