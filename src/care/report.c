@@ -255,7 +255,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addf(out, "what was done, step by step: drover steps %lld\n", (long long)op_id);
     }
     if (s.conflicts != NULL) {
-        dr_conflicts_print(s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
+        dr_conflicts_print(op_id, s.conflicts, DR_CONFLICTS_SHOWN_MAX, out);
     }
     if (dr_op_is_incomplete(&s.op)) {
         dr_show_incomplete(&s.op, out);

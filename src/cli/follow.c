@@ -493,8 +493,8 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
     DR_AUTO(json) json_t *verdict = dr_certificate_verdict(c->queue, op_id);
     if (json_is_false(json_object_get(verdict, "verified"))) {
         dr_certificate_print_verdict(verdict, &text);
-        dr_cli_complain("warning: operation %lld is not verified; see drover report %lld",
-                        (long long)op_id, (long long)op_id);
+        dr_cli_warn("operation %lld is not verified; see drover report %lld", (long long)op_id,
+                    (long long)op_id);
         (void)fputs(dr_str_text(&text), stderr);
     }
     if (dr_json_get_length(verdict, "refused") > 0) {

@@ -133,7 +133,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
     DR_AUTO(json) json_t *conflicts = NULL;
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
-        dr_conflicts_print(conflicts, ROWS_SHOWN, &out);
+        dr_conflicts_print(op_id, conflicts, ROWS_SHOWN, &out);
     } else if (!dr_certificate_print(c->queue, op_id, false, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && has_op &&
                adds_to_ending(a, &op)) {

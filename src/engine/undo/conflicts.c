@@ -299,13 +299,14 @@ void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
                      count < rows_max ? count : rows_max, fill_row, lines, out);
 }
 
-void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out)
+void dr_conflicts_print(int64_t op_id, const json_t *list, size_t rows_max, struct dr_str *out)
 {
     dr_conflicts_print_rows(json_object_get(list, "first"), rows_max, out);
     if (dr_json_get_flag(list, "encrypted")) {
-        dr_str_add(out, "the whole list is encrypted; drover archive conflicts OP prints it\n");
+        dr_str_addf(out, "the whole list is encrypted; drover archive conflicts %lld prints it\n",
+                    (long long)op_id);
     } else if (json_is_null(json_object_get(list, "path"))) {
-        dr_str_add(out, "drover archive conflicts OP prints the whole list\n");
+        dr_str_addf(out, "drover archive conflicts %lld prints the whole list\n", (long long)op_id);
     } else {
         dr_str_addf(out, "the whole list is in %s\n", dr_json_get_text_or(list, "path", ""));
     }

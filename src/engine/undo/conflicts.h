@@ -44,4 +44,4 @@ void dr_conflicts_print_rows(json_t *lines, size_t rows_max, struct dr_str *out)
 /* Appends the whole lines of `text` to an array, until it has `count_max` members. */
 void dr_conflicts_take(json_t *list, const char *text, size_t count_max);
 /* The result of dr_conflicts_read, for a terminal. */
-void dr_conflicts_print(const json_t *list, size_t rows_max, struct dr_str *out);
+void dr_conflicts_print(int64_t op_id, const json_t *list, size_t rows_max, struct dr_str *out);
