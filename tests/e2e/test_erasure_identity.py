@@ -238,6 +238,44 @@ def a_held_person_is_not_listed_as_simply_erased(site):
 
 
 @case("sqlite")
+def a_held_erasure_does_not_bring_back_whom_its_repeat_has_erased(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (2, 2), (3, 3);")
+        shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 3",
+                  "--note", "x")
+        first = erase(shop, "email=ann@x", *others)
+        shop.json("legal-hold", "release", "case")
+        erase(shop, "email=ann@x")
+        assert roll_back(shop, first) == [1], others
+        assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], [2]]
+
+
+@case("sqlite")
+def a_held_erasure_keeps_what_only_its_own_masks_lead_to(site):
+    shop = open_shop(site, ORDERS + """CREATE TABLE bills (id INTEGER PRIMARY KEY, who INT, address INT);
+        CREATE TABLE addresses (id INTEGER PRIMARY KEY); INSERT INTO addresses VALUES (7);
+        INSERT INTO bills VALUES (1, 3, 7);""")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"] |= {"bills": {"store": shop.db.url, "find": {"who": "users.id"}, "mask": {"who": None}},
+                          "addresses": {"store": shop.db.url, "find": {"id": "bills.address"}}}
+    shop.map.write_text(json.dumps(the_map))
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 3",
+              "--note", "x")
+    first = erase(shop, "email=ann@x")
+    shop.json("legal-hold", "release", "case")
+    erase_finally(shop, "email=ann@x")
+    assert roll_back(shop, first) == [2] and not ids(shop, "addresses")
+
+
+@case("sqlite")
+def a_restored_person_with_a_new_address_is_not_certified_as_absent(site):
+    shop = open_shop(site)
+    shop.json("restore", shop.purge("users", "id > 1", "--with-children"), "id=3", "--yes")
+    shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
+    assert not shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"]
+
+
+@case("sqlite")
 def a_rename_does_not_bring_the_person_back(site):
     for options in (), ("--with-children",):
         shop = open_shop(site, ORDERS + "DROP TABLE notes; CREATE TABLE memos (id INTEGER PRIMARY KEY, who INT);"

@@ -382,7 +382,8 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
     for way, created, is_theirs in (("restore", first, True), ("restore", "'2020-05-01 10:00:00'", True),
                                     ("restore", backdated, False), ("restore", "NULL", False),
                                     ("restore and purge", first, True), ("restore and purge", backdated, False),
-                                    ("rollback", backdated, True), ("mask", backdated, True)):
+                                    ("rollback", "NULL", True), ("rollback", backdated, False), ("mask", first, True),
+                                    ("mask", backdated, False)):
         s.sql(f"""DELETE FROM renewals; DELETE FROM subscribers;
             INSERT INTO subscribers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); INSERT INTO renewals VALUES (1, 2);""")
         shutil.rmtree(s.data, ignore_errors=True)
@@ -392,7 +393,7 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
                      "--whole-table", "--mask", "email=null", "--yes")
         else:
             purge(s, "subscribers", "id > 0", "--whole-table")
-            s.drover(way.split()[0], "2", *["id=1"] * (not is_theirs), "--yes")
+            s.drover(way.split()[0], "2", *["id=1"] * (way != "rollback" and not is_theirs), "--yes")
         s.sql(f"DELETE FROM subscribers WHERE id = 2; INSERT INTO subscribers VALUES (2, 'new@m', {created});")
         if "purge" in way:
             purge(s, "subscribers", "id = 2")

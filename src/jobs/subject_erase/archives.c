@@ -337,6 +337,11 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
         mark_found(s, r.leads);
     }
     doubt_live(s, &r);
+    if (r.has_replaced) {
+        subject_push(s, s->warnings,
+                     json_string("an archived row has the person's id but another time of "
+                                 "creation, so it counts as somebody else's"));
+    }
     json_decref(r.leads);
     json_decref(r.rivals);
     json_decref(r.live);

@@ -327,6 +327,9 @@ static void add_creations(struct recorder *r, const struct subject_site *site)
                                     &r->text)) {
             subject_put(r->search, set_of(r, r->bound, site->name), r->text.data, json_true());
             dr_str_clear(&r->text);
+            dr_str_addf(&r->text, "%s\n", dr_json_get_text(row, key));
+            subject_put(r->search, set_of(r, r->bound, site->name), r->text.data, json_true());
+            dr_str_clear(&r->text);
         }
     }
 }

@@ -14,6 +14,7 @@
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/queue/children.h"
 #include "engine/queue/documents.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/step/step.h"
 #include "jobs/subject_erase/kind_private.h"
 
@@ -338,8 +339,8 @@ static const char *doubt_of(const struct certifier *c, const json_t *facts)
     }
     if (!is_all_kept) {
         return "NOT VERIFIED. A search afterwards still found the person's values. Unless those "
-               "items are somebody else's, add their columns to the map, or refresh their "
-               "materialized view, and erase again.";
+               "items are somebody else's, add their columns to the map, give the person's earlier "
+               "addresses too, or refresh their materialized view, and erase again.";
     }
     if (json_array_size(c->unsearched) > 0) {
         return "NOT VERIFIED EVERYWHERE. Some tables could not be searched afterwards.";
@@ -477,6 +478,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     DR_TRY(
         dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
+    /* A rollback needs to know that, and withdraws the certificate. */
+    DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));
     enum dr_code rc = facts == NULL
                           ? dr_fail_text(c->err)
                           : dr_certificate_write(c->queue, c->lease->op_id, facts, c->err);

@@ -46,7 +46,7 @@
  * - person: whether each item is a person; optional.
  * - key_is_final: the key of a person is never given out again; optional.
  * - created: otherwise the column with the time of their row's creation; optional. `bound` also has
- *   what dr_erasure_add_creation gives for their rows, and the tokens of lasting.c.
+ *   what dr_erasure_add_creation gives for their rows, "KEY\n", and lasting.c's tokens.
  * - distance: how far the match is from the people. Without it, an item has no other owner.
  * - owner: another value in `match` names another owner. With true, that counts against every match
  *   that is not nearer; with the name of an identity, only against matches by that identity.
@@ -84,6 +84,7 @@ struct dr_recollection {
     json_t *live;
     int64_t doubted_op; /* one of those, whose key a later archive has without the identifiers */
     json_t *shared;     /* gets {IDENTIFIER: {VALUE: true}} that items of others have too */
+    bool has_replaced;  /* an item that was masked or has come back is not theirs by its creation */
     bool has_unread;    /* an archive could not be read */
 };
 /* Follows the people of that JSON through the archives, and stores nothing. *out has the

@@ -28,7 +28,9 @@ static inline struct erasure_returns erasure_returns_of(struct dr_queue *q, cons
                                     .has_conflicts = op != NULL && op->items_conflict > 0};
 }
 DR_MUST enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err);
-bool erasure_row_is_masked(const struct dr_archived_row *row);
+bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column); /* NULL: any */
+/* Whether the item has an erased person's key, but was created at another time than theirs. */
+bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m);
 /* Remembers an item that is the person's at that place, and whether it has lasted. */
 DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
                                            struct erasure_marks *m, const json_t *place,

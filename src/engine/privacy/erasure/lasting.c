@@ -2,6 +2,8 @@
 /* Decides whether an archived row has outlasted its operation, because it was only masked or has
  * come back. Its key was then not free for another person, whatever else has changed. One thread.
  */
+#include <string.h>
+
 #include "base/date.h"
 #include "base/json_build.h"
 #include "engine/privacy/erasure/erasure_private.h"
@@ -9,11 +11,12 @@
 
 #define LASTED "\nlasted" /* after a token in `bound`, with the time of the row that has */
 
-bool erasure_row_is_masked(const struct dr_archived_row *row)
+bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column)
 {
     DR_AUTO(json)
     json_t *schema = row->schema != NULL ? json_loads(row->schema, JSON_ALLOW_NUL, NULL) : NULL;
-    return json_object_get(schema, "mask") != NULL;
+    const json_t *mask = json_object_get(schema, "mask");
+    return (column != NULL ? json_object_get(mask, column) : mask) != NULL;
 }
 
 /* A migration may change how the time is spelled. */
@@ -62,13 +65,35 @@ static json_t *find_bound(const struct erasure_marks *m, const json_t *place,
                            erasure_hash(m->stored.key, text->data, text->len, hash));
 }
 
-/* Another time proves nothing, because a mask or the application may have changed it. */
 static bool is_same_row(struct erasure_item *item, const struct erasure_marks *m,
                         const json_t *place)
 {
     DR_AUTO(str) struct dr_str token = {0};
     return dr_json_get_flag(place, "key_is_final") ||
            (add_token(item, m, place, &token) && find_bound(m, place, &token) != NULL);
+}
+
+/* Leaves the key and the line break, which say in `bound` that the person's time is known. */
+static void drop_time(struct dr_str *token)
+{
+    token->len = (size_t)(strrchr(token->data, '\n') + 1 - token->data);
+    token->data[token->len] = '\0';
+}
+
+bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m)
+{
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        const char *column = dr_json_get_text(place, "created");
+        DR_AUTO(str) struct dr_str token = {0};
+        if (column != NULL && add_token(item, m, place, &token)) {
+            const bool is_known = find_bound(m, place, &token) != NULL;
+            drop_time(&token);
+            return !is_known && find_bound(m, place, &token) != NULL &&
+                   !erasure_row_is_masked(item->row, column);
+        }
+    }
+    return false;
 }
 
 bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
@@ -101,7 +126,7 @@ static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *i
                                const struct erasure_marks *m, const json_t *place, bool *has_out,
                                struct dr_err *err)
 {
-    *has_out = erasure_row_is_masked(item->row);
+    *has_out = erasure_row_is_masked(item->row, NULL);
     if (!*has_out) {
         const dr_wall_ms began = m->stored.record.started_at;
         DR_TRY(erasure_returns_read(r, err));
@@ -120,7 +145,9 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
         const json_t *place = json_array_get(m->nearby, i);
         if (!erasure_place_does(place, "keep") && erasure_item_has_key(item, m, place)) {
             *has_out = erasure_item_continues(item, m, place);
-            return *has_out ? DR_OK : ask_lasted(r, item, m, place, has_out, err);
+            return *has_out || erasure_item_is_replaced(item, m)
+                       ? DR_OK
+                       : ask_lasted(r, item, m, place, has_out, err);
         }
     }
     return DR_OK;
@@ -152,6 +179,10 @@ enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_ite
         return DR_OK;
     }
     if (!dr_json_get_flag(place, "key_is_final")) {
+        DR_AUTO(str) struct dr_str dated = {0};
+        dr_str_add(&dated, token.data);
+        drop_time(&dated);
+        add_bound(item, m, place, &dated);
         add_bound(item, m, place, &token);
     }
     DR_TRY(ask_lasted(r, item, m, place, &has_lasted, err));

@@ -11,6 +11,7 @@
 #include "data/document.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/queue/marks.h"
 #include "engine/queue/policies.h"
 #include "engine/queue/step_env.h"
@@ -67,12 +68,32 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
     return erasure_marks_add(s->queue, e, true, &s->list, err);
 }
 
+static bool is_erased_again(const struct erasure_marks *own, const struct erasure_marks *list)
+{
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *ignored = NULL;
+    for (const struct erasure_marks *m = list; m != NULL; m = m->next) {
+        json_object_foreach(own->sets, name, set)
+        {
+            json_object_foreach(strchr(name, '.') == NULL ? set : NULL, hash, ignored)
+            {
+                if (erasure_sets_have(m->sets, name, hash) && erasure_marks_cover(m, own)) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
+}
+
 /* A finished erasure has judged its items while they were live, so no other claims its people.
- * After a stop or a rollback, a later erasure is more likely a second attempt. */
+ * After a stop, a hold or a rollback, a later erasure is more likely a second attempt. That misses
+ * the items whose links the first has masked, so for one person the first record counts too. */
 static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 {
     DR_AUTO(marks) struct erasure_marks *own = NULL;
     struct dr_op op;
+    uint64_t held = 0;
     const char *name = NULL;
     json_t *set = NULL;
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
@@ -81,6 +102,11 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
+    DR_TRY(dr_queue_held(s->queue, op.id, &held, err));
+    if (held > 0) {
+        const bool is_repeated = s->own.people == 1 && is_erased_again(own, s->list);
+        return is_repeated ? erasure_marks_add(s->queue, &s->own, false, &s->list, err) : DR_OK;
+    }
     DR_AUTO(json) json_t *all = json_object();
     if (!(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
         return dr_fail_text(err);

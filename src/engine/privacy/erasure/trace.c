@@ -173,14 +173,13 @@ static void note_live(struct gift *g, const char *name, int64_t op_id)
         return;
     }
     (void)erasure_hash(g->marks->stored.key, key, strlen(key), hash);
-    if (erasure_sets_time(g->marks->seen, name, hash) <= g->at ||
-        (op_id != 0 && !erasure_sets_have(g->live, name, key))) {
+    if (erasure_sets_time(g->marks->seen, name, hash) <= g->at) {
         DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(g->live, more);
     }
 }
 
-static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_back,
+static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_live,
                        struct erasure_marks *m, struct erasure_item *item, const json_t *place)
 {
     json_t *gives = json_object_get(place, "gives");
@@ -209,8 +208,8 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_ba
     }
     add_combinations(&g);
     t->noticed.doubted_op = g.doubted_op != 0 ? g.doubted_op : t->noticed.doubted_op;
-    if (t->pass == PASS_OWN && (t->is_live || !may_be_back) && dr_json_get_flag(place, "person")) {
-        note_live(&g, dr_json_get_text(gives, key), t->is_live ? op->id : 0);
+    if (t->pass == PASS_OWN && dr_json_get_flag(place, "person")) {
+        note_live(&g, dr_json_get_text(gives, key), may_be_live ? op->id : 0);
     }
     item->has_failed |= g.has_failed;
     json_decref(g.values);
@@ -296,7 +295,7 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             DR_TRY(erasure_returns_read(r, err));
-            take_gifts(t, op, r->since != 0, m, item, place);
+            take_gifts(t, op, t->is_live || r->since != 0, m, item, place);
             note_lead(is_stranger ? NULL : t->noticed.leads, item, m, place);
             DR_TRY(is_stranger ? DR_OK : erasure_item_note_own(r, item, m, place, err));
         }
@@ -305,13 +304,13 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
     return DR_OK;
 }
 
-static bool gives_identifiers(const struct tracing *t, const struct dr_archived_table *table)
+static bool has_place(const struct tracing *t, const struct dr_archived_table *table,
+                      bool (*fits)(const struct tracing *t, const json_t *place))
 {
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby); i++) {
             const json_t *place = json_array_get(m->nearby, i);
-            if ((has_gifts(place) || may_have_rivals(t, place)) &&
-                erasure_place_has_table(place, table)) {
+            if (fits(t, place) && erasure_place_has_table(place, table)) {
                 return true;
             }
         }
@@ -319,43 +318,58 @@ static bool gives_identifiers(const struct tracing *t, const struct dr_archived_
     return false;
 }
 
-static enum dr_code follow_item(struct tracing *t, const struct dr_op *op,
+static bool gives_identifiers(const struct tracing *t, const json_t *place)
+{
+    return has_gifts(place) || may_have_rivals(t, place);
+}
+
+static bool is_dated(const struct tracing *t, const json_t *place)
+{
+    return json_object_get(place, "created") != NULL;
+}
+
+/* A settled row is another person's only by its time of creation. */
+static enum dr_code follow_item(struct tracing *t, const struct dr_op *op, bool is_settled,
                                 struct erasure_returns *r, struct erasure_item *item,
                                 struct dr_err *err)
 {
     for (struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-        bool has_lasted = false;
-        DR_TRY(t->pass == PASS_OTHERS ? erasure_item_has_lasted(r, item, m, &has_lasted, err)
-                                      : DR_OK);
+        const uint64_t before = m->added;
+        bool has_lasted = is_settled && !erasure_item_is_replaced(item, m);
+        if (t->pass == PASS_OTHERS && !is_settled) {
+            DR_TRY(erasure_item_has_lasted(r, item, m, &has_lasted, err));
+        }
         DR_TRY(has_lasted ? DR_OK : follow_row(t, op, r, m, item, err));
+        t->noticed.has_replaced |= is_settled && m->added > before;
     }
     return DR_OK;
 }
 
-/* A row that was masked or rolled back is still live, so it is not taken for another person.
- * After a conflict it may not be, and a stranger's rows must not be withheld. */
+/* A row that was masked or rolled back is settled: it stayed live, so it is not taken for another
+ * person. After a conflict it may not have, and a stranger's rows must not be withheld. */
 static enum dr_code follow_table(struct tracing *t, const struct dr_op *op, struct dr_rows *rows,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
     const struct dr_archived_row *row = NULL;
     struct erasure_returns returns = erasure_returns_of(t->queue, op);
     DR_TRY(dr_rows_select(rows, &(struct dr_rows_query){.table = table}, err));
-    enum dr_code rc = DR_OK;
-    for (uint64_t n = 0;
-         rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL; n++) {
-        t->is_live =
-            n == 0 ? op->status == DR_O_ROLLED_BACK || erasure_row_is_masked(row) : t->is_live;
-        if (t->is_live && t->pass != PASS_OWN &&
-            (!returns.has_conflicts || erasure_row_is_masked(row))) {
-            break;
-        }
+    DR_TRY(dr_rows_next(rows, &row, err));
+    const bool is_masked = row != NULL && erasure_row_is_masked(row, NULL);
+    t->is_live = is_masked || op->status == DR_O_ROLLED_BACK;
+    const bool is_settled =
+        t->pass != PASS_OWN && (is_masked || (t->is_live && !returns.has_conflicts));
+    if (is_settled && !has_place(t, table, is_dated)) {
+        return DR_OK;
+    }
+    while (row != NULL) {
         struct erasure_item item = {
             .row = row, .at = row->archived_at != 0 ? row->archived_at : op->created_at};
-        rc = follow_item(t, op, &returns, &item, err);
+        const enum dr_code rc = follow_item(t, op, is_settled, &returns, &item, err);
         const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
-        rc = rc != DR_OK ? rc : ended;
+        DR_TRY(rc != DR_OK ? rc : ended);
+        DR_TRY(dr_rows_next(rows, &row, err));
     }
-    return rc;
+    return DR_OK;
 }
 
 static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *err)
@@ -373,7 +387,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
     enum dr_code rc = dr_look_open_whole(t->queue, op, &rows, err);
     for (uint32_t i = 0; rc == DR_OK && i < dr_rows_table_count(rows); i++) {
         const struct dr_archived_table *table = dr_rows_table_at(rows, i);
-        rc = gives_identifiers(t, table) ? follow_table(t, op, rows, table, err) : DR_OK;
+        rc = has_place(t, table, gives_identifiers) ? follow_table(t, op, rows, table, err) : DR_OK;
     }
     dr_rows_close(rows);
     if (rc != DR_OK && rc != DR_NOMEM) { /* a key or a bucket that is missing here */
@@ -459,8 +473,7 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
     if (rc == DR_OK) {
         rc = follow_all(&t, err);
     }
-    r->has_unread = t.noticed.has_unread;
-    r->doubted_op = t.noticed.doubted_op;
+    *r = t.noticed;
     erasure_marks_destroy(t.list);
     return rc;
 }
