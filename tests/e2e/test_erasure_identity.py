@@ -251,6 +251,31 @@ def a_held_erasure_does_not_bring_back_whom_its_repeat_has_erased(site):
 
 
 @case("sqlite")
+def a_held_erasure_can_be_undone_after_that_of_a_colleague(site):
+    shop = open_shop(site, ORDERS + "ALTER TABLE users ADD firm INT DEFAULT 1; INSERT INTO notes VALUES (1, 3);")
+    the_map = json.loads(shop.map.read_text()) | {"identities": ["firm", "email"]}
+    the_map["places"]["users"]["find"] = {"firm": "firm", "email": "email"}
+    shop.map.write_text(json.dumps(the_map))
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 3",
+              "--note", "x")
+    ann = erase(shop, "firm=1", "email=ann@x")
+    erase(shop, "firm=1", "email=cy@x")
+    assert roll_back(shop, ann) == [0] and ids(shop, "notes") == [1]
+
+
+@case("sqlite")
+def a_later_address_is_recognised_although_the_id_has_a_new_owner(site):
+    shop = open_shop(site, ORDERS + "ALTER TABLE users ADD created_at TEXT DEFAULT '2020-01-01';")
+    roll_back(shop, purge(shop, "users", 3))
+    shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
+    hers = purge(shop, "users", 3)
+    shop.db.sql("INSERT INTO users VALUES (3, 'dan@x', '2022-01-01'); INSERT INTO orders VALUES (8, 3);")
+    his = purge(shop, "users", 3)
+    assert shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"]
+    assert roll_back(shop, hers, his) == [2, 0]
+
+
+@case("sqlite")
 def a_held_erasure_keeps_what_only_its_own_masks_lead_to(site):
     shop = open_shop(site, ORDERS + """CREATE TABLE bills (id INTEGER PRIMARY KEY, who INT, address INT);
         CREATE TABLE addresses (id INTEGER PRIMARY KEY); INSERT INTO addresses VALUES (7);

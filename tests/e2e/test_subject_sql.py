@@ -382,10 +382,11 @@ def the_time_of_creation_tells_an_older_address_from_an_earlier_owner(s):
     for way, created, is_theirs in (("restore", first, True), ("restore", "'2020-05-01 10:00:00'", True),
                                     ("restore", backdated, False), ("restore", "NULL", False),
                                     ("restore and purge", first, True), ("restore and purge", backdated, False),
-                                    ("rollback", "NULL", True), ("rollback", backdated, False), ("mask", first, True),
-                                    ("mask", backdated, False)):
+                                    ("rollback", "NULL", True), ("rollback", backdated, False),
+                                    ("mask", first, True), ("mask", backdated, False)):
         s.sql(f"""DELETE FROM renewals; DELETE FROM subscribers;
-            INSERT INTO subscribers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first}); INSERT INTO renewals VALUES (1, 2);""")
+            INSERT INTO subscribers VALUES (1, 'bob@m', NULL), (2, 'old@m', {first});
+            INSERT INTO renewals VALUES (1, 2);""")
         shutil.rmtree(s.data, ignore_errors=True)
         purge(s, "renewals", "id = 1", "--whole-table")
         if way == "mask":

@@ -37,18 +37,26 @@ static bool take_text(void *text, const char *value, size_t bytes)
 }
 
 /* What tells a person's row from others with its key. False if nothing does, or if the key was not
- * an erased person's. */
+ * yet or never an erased person's. Unlike erasure_item_has_key, it overlooks a later owner. */
 static bool add_token(struct erasure_item *item, const struct erasure_marks *m, const json_t *place,
                       struct dr_str *out)
 {
-    const char *column = dr_json_get_text(place, "created");
+    char hash[DR_KEYED_HASH_BYTES];
+    const char *column = dr_json_get_text(place, "created"), *path = dr_json_get_text(place, "key");
+    const char *name = dr_json_get_text(json_object_get(place, "gives"), path);
     DR_AUTO(str) struct dr_str key = {0};
     DR_AUTO(str) struct dr_str time = {0};
-    if ((column == NULL && !dr_json_get_flag(place, "key_is_final")) ||
-        erasure_place_does(place, "keep") || !erasure_item_has_key(item, m, place)) {
+    item->columns = json_object_get(place, "columns");
+    if ((column == NULL && !dr_json_get_flag(place, "key_is_final")) || name == NULL ||
+        erasure_place_does(place, "keep") || !erasure_place_has_table(place, item->row->table) ||
+        !erasure_item_values(item, path, take_text, &key)) {
         return false;
     }
-    (void)erasure_item_values(item, dr_json_get_text(place, "key"), take_text, &key);
+    (void)erasure_hash(m->stored.key, dr_str_text(&key), key.len, hash);
+    if (erasure_sets_time(m->sets, name, hash) < item->at ||
+        erasure_sets_time(m->former, name, hash) >= item->at) {
+        return false;
+    }
     if (column == NULL) {
         dr_str_addf(out, "%s\n", dr_str_text(&key));
         return true;

@@ -70,20 +70,10 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
 
 static bool is_erased_again(const struct erasure_marks *own, const struct erasure_marks *list)
 {
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *ignored = NULL;
-    for (const struct erasure_marks *m = list; m != NULL; m = m->next) {
-        json_object_foreach(own->sets, name, set)
-        {
-            json_object_foreach(strchr(name, '.') == NULL ? set : NULL, hash, ignored)
-            {
-                if (erasure_sets_have(m->sets, name, hash) && erasure_marks_cover(m, own)) {
-                    return true;
-                }
-            }
-        }
+    while (list != NULL && !erasure_marks_agree(list, list->sets, own)) {
+        list = list->next;
     }
-    return false;
+    return list != NULL;
 }
 
 /* A finished erasure has judged its items while they were live, so no other claims its people.
@@ -112,7 +102,7 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         return dr_fail_text(err);
     }
     for (struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        if (m->stored.record.is_closing && erasure_marks_complete(m, own)) {
+        if (m->stored.record.is_closing && erasure_marks_agree(m, m->again, own)) {
             continue;
         }
         json_object_foreach(all, name, set)

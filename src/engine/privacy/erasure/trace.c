@@ -207,7 +207,9 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
         }
     }
     add_combinations(&g);
-    t->noticed.doubted_op = g.doubted_op != 0 ? g.doubted_op : t->noticed.doubted_op;
+    if (g.doubted_op != 0 && !erasure_place_does(place, "keep")) { /* no row continues at those */
+        t->noticed.doubted_op = g.doubted_op;
+    }
     if (t->pass == PASS_OWN && dr_json_get_flag(place, "person")) {
         note_live(&g, dr_json_get_text(gives, key), may_be_live ? op->id : 0);
     }

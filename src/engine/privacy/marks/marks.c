@@ -456,15 +456,18 @@ bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_mar
     return has_place(m->places, json_array_get(earlier->places, 0), NULL);
 }
 
-/* They must agree on every identity that both have. */
-bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier)
+bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,
+                         const struct erasure_marks *earlier)
 {
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *ignored = NULL;
     size_t compared = 0, agreed = 0;
-    json_object_foreach(m->again, name, set)
+    json_object_foreach(people, name, set)
     {
         bool agrees = false;
+        if (strchr(name, '.') != NULL) {
+            continue;
+        }
         json_object_foreach(set, hash, ignored)
         {
             agrees |= erasure_sets_have(earlier->sets, name, hash) &&

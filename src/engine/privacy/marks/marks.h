@@ -41,8 +41,10 @@ static inline void dr_auto_marks(struct erasure_marks **p)
 
 /* Whether `m` has the earlier erasure's first place. Otherwise the same id is somebody else. */
 bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier);
-/* Whether `m` has erased more of a person of the earlier erasure. */
-bool erasure_marks_complete(const struct erasure_marks *m, const struct erasure_marks *earlier);
+/* Whether `m` has erased more of a person of the earlier erasure: `people`, which is m->sets or
+ * m->again, agrees with that on every identity that both have. */
+bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,
+                         const struct erasure_marks *earlier);
 /* Marks for a record that is not stored yet. */
 DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
                                          struct dr_err *err);
