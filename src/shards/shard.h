@@ -72,8 +72,16 @@ struct dr_shard_facts {
     uint64_t rows;     /* exact up to 1,000,000, else the server's estimate */
     uint64_t bytes;    /* 0: unknown */
     uint64_t log_rows; /* captured and not yet followed; 0 without capture */
-    bool skips_size;   /* tells the adapter that `rows` and `bytes` are not wanted */
+    /* On record, although a change that MariaDB has half done may have removed the rest. */
+    bool has_log_record, has_held_record;
+    bool skips_size; /* tells the adapter that `rows` and `bytes` are not wanted */
 };
+
+/* Whether stopping the capture would remove anything. */
+static inline bool dr_shard_has_log(const struct dr_shard_facts *f)
+{
+    return f->is_captured || f->log_rows > 0 || f->has_log_record;
+}
 
 /* What compare found in one range. */
 struct dr_shard_compared {

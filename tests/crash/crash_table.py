@@ -27,11 +27,16 @@ from shard_nodes import KINDS, Nodes  # noqa: E402
 from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts  # noqa: E402
 from table_faults import fault_of, inner_points, part_of, verbs_of  # noqa: E402
 from table_lib import Case  # noqa: E402
+from tcp_proxy import Rule  # noqa: E402
 from harness import BLOCKED, DONE, EARLY, ROLLED_BACK, Failed, finish  # noqa: E402
 
 SHARDS, ROWS = 4, 150
 SMALL_TRIALS = {"sqlite": 2, "mariadb": 3, "postgres": 3}  # of each change; together they meet every sort
 REQUEST_TRIALS = {"small": 1, "full": 14}  # of node and cut, for each change
+# MariaDB commits each DDL, so a cut can leave the record of a table that is gone: change, its role, which record.
+RECORD_CUTS = {"small": [("undo drop rf 2", "held", 1), ("undo add rf 2", "log", 2)],
+               "full": [(change, role, nth) for change in ("undo add rf 2", "undo drop rf 2")
+                        for role in ("log", "held") for nth in range(1, 5)]}
 PRINT = threading.Lock()
 FAILURES = []  # told once more at the end
 
@@ -243,6 +248,9 @@ class Bench:
         if sort == "node":
             server = self.nodes.servers[point]
             server.proxy.arm(nth, lambda: server.crash_and_come_back(trial.servers_back))
+        elif sort == "cut" and point in ("log", "held"):
+            for server in self.nodes.servers:
+                server.proxy.set(Rule("cut_before", rb"DELETE FROM \S*drover_shards.*'%s'" % point.encode(), nth))
         elif sort == "cut":
             self.nodes.servers[point].proxy.arm(nth, cut)
         elif "." in point:
@@ -297,6 +305,8 @@ class Bench:
             except Exception as e:  # pylint: disable=broad-except
                 self.count.setdefault((change, "none"), [0, 0, 0, 0])[3] += 1
                 self.tell_failure(f"{change} undisturbed", e)
+        if self.kind == "mariadb":
+            lists.append([(change, ("cut", role, nth)) for change, role, nth in RECORD_CUTS[self.matrix]])
         for change, fault in part_of([trial for trials in lists for trial in trials], self.part):
             self.attempt(change, fault)
 

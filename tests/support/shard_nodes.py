@@ -43,6 +43,7 @@ class KillingProxy(TcpProxy):
         super().__init__(target_port)
 
     def arm(self, nth, action):
+        self.set()
         with self.lock:
             self.requests, self.at, self.action = 0, nth, action
 

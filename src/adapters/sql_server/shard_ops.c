@@ -467,6 +467,8 @@ enum dr_code sql_shard_facts(void *impl, const struct dr_shard_id *id, struct dr
     out->exists = shard.exists;
     out->is_owned = shard.is_ours || held.is_ours;
     out->is_held = held.exists && held.is_ours;
+    out->has_log_record = log.is_ours;
+    out->has_held_record = held.is_ours;
     if (shard.exists && shard.is_ours) {
         out->is_fenced = sql_shard_find_triggers(&x, id->name, SQL_SHARD_FENCE) == SQL_SHARD_ALL;
         out->is_captured =

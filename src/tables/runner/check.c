@@ -17,7 +17,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
         is_there = facts->exists || facts->is_owned;
         break;
     case DR_TC_UNCAPTURE:
-        is_there = facts->is_captured || facts->log_rows > 0;
+        is_there = dr_shard_has_log(facts);
         break;
     case DR_TC_UNHOLD:
         if (!facts->is_held && !(facts->exists && facts->is_owned)) {
@@ -27,7 +27,7 @@ static enum dr_code check_thing(const struct dr_table_command *c,
                            "the comment '" DR_SHARD_STAMP "%s'",
                            node, c->shard.name, c->shard.name, c->shard.owner);
         }
-        is_there = facts->is_held;
+        is_there = facts->is_held || facts->has_held_record;
         break;
     case DR_TC_CAPTURE:
     case DR_TC_COPY:

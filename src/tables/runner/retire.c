@@ -94,7 +94,7 @@ static enum dr_code close_log(struct fleet *f, const struct dr_table_command *c,
     struct dr_store *s = NULL;
     DR_TRY(fleet_open_node(f, c->shard.table, node, &s, err));
     DR_TRY(dr_shard_state(s, &c->shard, facts, err));
-    if (facts->is_captured || facts->log_rows > 0) {
+    if (dr_shard_has_log(facts)) {
         DR_TRY(dr_shard_capture(s, &c->shard, false, err));
     }
     if (facts->exists && facts->is_owned) {
