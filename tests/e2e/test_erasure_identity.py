@@ -290,6 +290,8 @@ def a_held_erasure_keeps_what_only_its_own_masks_lead_to(site):
     shop.json("legal-hold", "release", "case")
     erase_finally(shop, "email=ann@x")
     assert roll_back(shop, first) == [2] and not ids(shop, "addresses")
+    roll_back(shop, first)
+    assert not ids(shop, "addresses")
 
 
 @case("sqlite")
@@ -298,6 +300,34 @@ def a_restored_person_with_a_new_address_is_not_certified_as_absent(site):
     shop.json("restore", shop.purge("users", "id > 1", "--with-children"), "id=3", "--yes")
     shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
     assert not shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"]
+
+
+@case("sqlite")
+def a_person_whose_erasure_was_undone_is_not_certified_as_absent_by_an_old_address(site):
+    for was_purged in False, True:
+        shop = open_shop(site)
+        roll_back(shop, *[purge(shop, "users", 3) for _ in range(was_purged)])
+        roll_back(shop, erase(shop, "email=ann@x"))
+        shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
+        assert not shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"], was_purged
+
+
+@case("sqlite")
+def a_later_address_in_a_table_that_stays_is_recognised_or_doubted(site):
+    for identities, is_recognised in (("email", "id"), True), (("email",), False):
+        shop = open_shop(site, ORDERS, identities)
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"]["users"] |= {"action": "keep", "reason": "tax"}
+        the_map["places"]["orders"] = {"store": shop.db.url, "find": {"user_id": "users.id"}}
+        shop.map.write_text(json.dumps(the_map))
+        roll_back(shop, purge(shop, "users", 3))
+        shop.db.sql("UPDATE users SET email = 'new@x' WHERE id = 3;")
+        later = purge(shop, "users", 3)
+        assert shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"] == is_recognised, identities
+        if not is_recognised:
+            erase(shop, "email=new@x")
+        roll_back(shop, later)
+        assert ids(shop, "orders") == [1, 2], identities
 
 
 @case("sqlite")

@@ -87,13 +87,10 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     const char *name = NULL;
     json_t *set = NULL;
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
-    if (op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
-        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
-        return DR_OK;
-    }
     DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
     DR_TRY(dr_queue_held(s->queue, op.id, &held, err));
-    if (held > 0) {
+    if (held > 0 || op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
+        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
         const bool is_repeated = s->own.people == 1 && is_erased_again(own, s->list);
         return is_repeated ? erasure_marks_add(s->queue, &s->own, false, &s->list, err) : DR_OK;
     }

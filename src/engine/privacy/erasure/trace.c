@@ -67,7 +67,7 @@ enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, s
 struct gift {
     struct erasure_marks *marks;
     json_t *plain, *rivals, *shared, *live;
-    int64_t doubted_op;
+    int64_t *doubted_op;
     enum pass pass;
     dr_wall_ms at; /* when the row was archived */
     const char *name, *place;
@@ -91,8 +91,10 @@ static bool take_key(void *arg, const char *value, size_t bytes)
         erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
     json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
     const json_t *op = json_object_getn(json_object_get(g->live, g->name), value, bytes);
-    g->doubted_op =
-        g->doubted_op == 0 && sets == m->reused ? json_integer_value(op) : g->doubted_op;
+    const bool is_key = strchr(g->name, '.') != NULL; /* no row continues an identity */
+    if (*g->doubted_op == 0 && sets == m->reused && is_key) {
+        *g->doubted_op = json_integer_value(op);
+    }
     (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
     if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
         erasure_sets_time(sets, g->name, hash) < g->at) {
@@ -184,11 +186,13 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
 {
     json_t *gives = json_object_get(place, "gives");
     const char *key = dr_json_get_text(place, "key");
+    const bool is_erased = op->parent_id != 0 && op->status != DR_O_ROLLED_BACK;
     struct gift g = {.marks = m,
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
                      .shared = t->noticed.shared,
-                     .live = op->parent_id == 0 ? t->noticed.live : NULL,
+                     .live = is_erased ? NULL : t->noticed.live,
+                     .doubted_op = &t->noticed.doubted_op,
                      .name = dr_json_get_text(gives, key),
                      .place = dr_json_get_text(place, "name"),
                      .pass = t->pass,
@@ -207,9 +211,6 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
         }
     }
     add_combinations(&g);
-    if (g.doubted_op != 0 && !erasure_place_does(place, "keep")) { /* no row continues at those */
-        t->noticed.doubted_op = g.doubted_op;
-    }
     if (t->pass == PASS_OWN && dr_json_get_flag(place, "person")) {
         note_live(&g, dr_json_get_text(gives, key), may_be_live ? op->id : 0);
     }
