@@ -168,6 +168,7 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     bad |= json_object_update_new(j, dr_selection_json(q, op));
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", dr_op_status_name(op->status));
+    bad |= json_object_set_new(j, "interrupted", json_boolean(dr_show_is_interrupted(q, op)));
     bad |= set_text(j, "reason", op->wish_reason[0] == '\0' ? NULL : op->wish_reason);
     bad |= set_text(j, "waiting", op->waiting[0] == '\0' ? NULL : op->waiting);
     bad |= json_object_set_new(j, "started", dr_json_time(op->started_at));
@@ -296,6 +297,7 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     int bad = fill_plan(j, summary, &empty, took_ms);
     bad |= json_object_set_new(j, "dry_run", json_false());
     bad |= set_text(j, "status", "done");
+    bad |= json_object_set_new(j, "interrupted", json_false());
     bad |= set_text(j, "reason", NULL);
     bad |= set_text(j, "waiting", NULL);
     bad |= json_object_set(j, "selection", json_object_get(summary, "selection"));

@@ -19,6 +19,7 @@
 #include "engine/custody/certificate.h"
 #include "engine/operation/logins.h"
 #include "engine/queue/legal_holds.h"
+#include "engine/queue/policies.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
 
@@ -30,6 +31,7 @@ enum {
     PLAIN_LINE_MS = 5000,  /* and between the others */
     WIDTH_DEFAULT = 80,
     WIDTH_MAX = 120,
+    POLICY_BLOCK_BYTES = 4096,
 };
 
 struct watcher {
@@ -486,6 +488,22 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
+{
+    struct dr_policy_run_list runs = {0};
+    struct dr_policy_rows rows = {0};
+    struct dr_err ignored = {0};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(POLICY_BLOCK_BYTES);
+    if (dr_queue_policy_run_of_op(c->queue, op_id, arena, &runs, &ignored) == DR_OK &&
+        runs.count > 0 &&
+        dr_queue_policy_of_run(c->queue, runs.at->id, arena, &rows, &ignored) == DR_OK &&
+        rows.count > 0 && !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
+        dr_cli_warn("policy %s is suspended, because it would delete the same items again; "
+                    "correct it, and then: drover policy resume %s",
+                    rows.at->name, rows.at->name);
+    }
+}
+
 /* Also with --quiet. A list with refused lines is done only in part. */
 static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
 {
@@ -510,6 +528,9 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
     say_ending(c, &op);
+    if (is_undo_asked || op.source_op != 0) {
+        warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);
+    }
     if (!dr_op_status_is_resting(op.status) && *exit_out == DR_EXIT_FAILED) {
         dr_cli_complain("work ended while operation %lld is %s; go on with: drover %s %lld",
                         (long long)op_id, dr_show_status(c->queue, &op),

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { ROWS_SHOWN_DEFAULT = 20, HITS_SHOWN_DEFAULT = 100, COUNT_BYTES = 32 };
 
@@ -371,12 +372,24 @@ static enum dr_code search(struct dr_cli *c, struct dr_cli_rows *r, json_t **out
     return dr_look_find_bare(c->queue, &r->bare, &r->look, out, err);
 }
 
+static bool names_operation(const char *word)
+{
+    const bool is_number = word[0] != '\0' && word[strspn(word, "0123456789")] == '\0';
+    return (is_number || strcmp(word, "last") == 0) && access(word, F_OK) != 0;
+}
+
 static enum dr_code find(struct dr_cli *c, struct dr_cli_rows *r, struct dr_err *err)
 {
     DR_AUTO(json) json_t *result = NULL;
     r->look.limit = dr_args_u64(c->args, "limit", HITS_SHOWN_DEFAULT);
     if (r->look.key_count == 0 && r->look.filter == NULL) {
         return dr_fail(err, DR_USAGE, "drover archive find needs COLUMN=VALUE, --key or --filter");
+    }
+    if (c->word_count > 0 && names_operation(c->word[0])) {
+        return dr_fail(err, DR_NOT_FOUND,
+                       "archive find searches all operations; for only one, use drover archive "
+                       "show %.20s COLUMN=VALUE",
+                       c->word[0]);
     }
     DR_TRY(search(c, r, &result, err));
     if (c->is_json) {

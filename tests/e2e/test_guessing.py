@@ -372,6 +372,15 @@ def a_value_is_data(s):
     same(s.sql("SELECT id FROM events WHERE id <= 50"), [(1,), (4,), (6,), (40,)])
 
 
+def a_search_in_one_operation_is_led_to_the_command_for_that(s):
+    s.run(PURGE, "id < 9", "-y")
+    for op in "1", "last":
+        advice = re.search("drover (archive show .*)", s.run(f"archive find {op} id=7", code=NOT_FOUND).stderr)[1]
+        assert "note 7" in s.run(advice.replace("COLUMN=VALUE", "id=7")).stdout
+    (s.folder / "1").symlink_to("data/archive/op-1")
+    assert "note 7" in s.run("archive find 1 id=7").stdout
+
+
 def a_folder_with_an_equals_sign_is_still_a_path(s):
     s.run(PURGE, "id <= 50", "-y")
     (s.folder / "data/archive").rename(s.folder / "day=1")
@@ -391,7 +400,8 @@ def a_warning_survives_yes_and_quiet(s):
 
 def an_interrupted_operation_is_called_that(s):
     def check(status):
-        same([s.json("status 1")[key] for key in ("status", "interrupted")], [status, True])
+        for view in s.json("status 1"), s.json("report 1"):
+            same([view["status"], view["interrupted"]], [status, True])
         same(s.json("health")["checks"]["queue"]["interrupted"], 1)
         for command in ("status", "status 1", "explain 1", "report 1", "archive list", "health", "archive import -n",
                         "archive show 1", "archive find id=1"):
@@ -407,15 +417,16 @@ def an_interrupted_operation_is_called_that(s):
     check("running")
     s.run("tune 1 --rate 2")
     before = s.rows()
-    run = s.start("run 1")
+    run = s.start("run 1 --report report.json")
     until(lambda: s.rows() < before)
     assert not s.json("status 1")["interrupted"]
     run.send_signal(signal.SIGINT)
     same(run.wait(PATIENCE_S), INTERRUPTED)
     assert "in_progress" not in run.stderr.read()
+    assert json.loads((s.folder / "report.json").read_text())["interrupted"]
     check("queued")
     s.run("tune 1 --rate 0")
-    assert not s.json("run 1")["interrupted"]
+    assert not s.json("run 1")["interrupted"] and not s.json("report 1")["interrupted"]
     (s.folder / "job.json").write_text(json.dumps(
         {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id = 300"}))
     s.run("submit job.json -y")
@@ -475,6 +486,23 @@ def the_advice_for_a_policy_can_be_pasted(s):
     said = s.start("health", *there).communicate()[0]
     s.run(re.search(r"drover (policy resume .*\.yaml)", said)[1])
     assert "policy resume" not in s.start("health", *there).communicate()[0]
+
+
+def an_undo_says_that_it_has_suspended_the_policy(s, is_served=False):
+    s.write_policy()
+    if is_served:
+        s.serve()
+    assert "suspended" not in s.run("policy run old -y").stderr
+    for undo in "restore 1 id=3", "rollback 1":
+        said = s.run(undo, "-y", "--quiet").stderr
+        s.run(re.search("warning: policy old is suspended.* drover (policy resume old.*)", said)[1])
+    s.run(PURGE, "id = 300", "-y")
+    s.run("policy pause old")
+    assert "suspended" not in s.run("rollback last -y").stderr + s.run("watch 1").stderr
+
+
+def a_daemons_undo_says_that_it_has_suspended_the_policy(s):
+    an_undo_says_that_it_has_suspended_the_policy(s, is_served=True)
 
 
 def a_quiet_policy_tells_of_rows_that_stay(s):
@@ -550,7 +578,8 @@ CASES = {function.__name__: function for function in (
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
     the_undo_of_a_daemons_operation_can_be_pasted, the_advice_for_a_policy_can_be_pasted,
-    a_quiet_policy_tells_of_rows_that_stay,
+    a_quiet_policy_tells_of_rows_that_stay, a_search_in_one_operation_is_led_to_the_command_for_that,
+    an_undo_says_that_it_has_suspended_the_policy, a_daemons_undo_says_that_it_has_suspended_the_policy,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
     an_erasure_takes_a_yes_and_no_advice_for_purges)}

@@ -222,8 +222,8 @@ enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *ou
     DR_TRY(dr_remote_is_url(path) ? search_bucket(out, path, NULL, err) : search(out, kept, err));
     if (out->count == 0) {
         return dr_fail(err, DR_NOT_FOUND,
-                       "%s: no archive found; name a folder such as op-7, the folder that holds "
-                       "those, or a data folder",
+                       "%s: no archive found; give the path of a folder such as op-7, of the "
+                       "folder that holds those, or of a data folder",
                        kept);
     }
     return DR_OK;
