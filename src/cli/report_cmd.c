@@ -69,7 +69,7 @@ static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err 
     }
     c->place = DR_AT_DATA;
     DR_TRY(dr_report_op(c->queue, op_id, &report, err));
-    if (!c->is_following) { /* this process still counts as the worker */
+    if (!c->is_following && !dr_queue_is_shared(c->queue)) { /* it still counts as the worker */
         struct dr_op op;
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
         (void)json_object_set_new(report, "interrupted",

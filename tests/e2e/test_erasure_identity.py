@@ -295,6 +295,21 @@ def a_held_erasure_keeps_what_only_its_own_masks_lead_to(site):
 
 
 @case("sqlite")
+def a_stopped_erasure_with_a_wrong_map_gives_others_their_rows_back(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO notes VALUES (3, 1);")
+    right = shop.map.read_text()
+    shop.map.write_text(right.replace('{"user_id": "users.id"}', '{"id": "users.id"}'))
+    shop.vault.run("subject", "erase", "--map", shop.map, "email=ann@x", "--yes", fault="child.stored@2=kill",
+                   code=KILLED)
+    shop.json("stop", 1)
+    assert not ids(shop, "notes")
+    shop.map.write_text(right)
+    erase(shop, "email=ann@x")
+    shop.json("rollback", 1, "--undo-later", "--yes")
+    assert (ids(shop, "users"), ids(shop, "notes")) == ([1, 2], [3])
+
+
+@case("sqlite")
 def a_restored_person_with_a_new_address_is_not_certified_as_absent(site):
     shop = open_shop(site)
     shop.json("restore", shop.purge("users", "id > 1", "--with-children"), "id=3", "--yes")

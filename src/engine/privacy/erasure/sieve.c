@@ -78,7 +78,7 @@ static bool is_erased_again(const struct erasure_marks *own, const struct erasur
 
 /* A finished erasure has judged its items while they were live, so no other claims its people.
  * After a stop, a hold or a rollback, a later erasure is more likely a second attempt. That misses
- * the items whose links the first has masked, so for one person the first record counts too. */
+ * the items whose links the first has masked, so for one held person the first counts too. */
 static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
 {
     DR_AUTO(marks) struct erasure_marks *own = NULL;
@@ -89,10 +89,13 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
     DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
     DR_TRY(dr_queue_held(s->queue, op.id, &held, err));
-    if (held > 0 || op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
-        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
+    if (held > 0) {
         const bool is_repeated = s->own.people == 1 && is_erased_again(own, s->list);
         return is_repeated ? erasure_marks_add(s->queue, &s->own, false, &s->list, err) : DR_OK;
+    }
+    if (op.status == DR_O_ROLLED_BACK || op.undo_round + s->op->undo_round > 0 ||
+        op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
+        return DR_OK; /* its map may have been wrong, and have taken others' items */
     }
     DR_AUTO(json) json_t *all = json_object();
     if (!(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
