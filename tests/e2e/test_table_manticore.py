@@ -36,7 +36,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
 # Other cases take the same path: "stop --now" is a rollback, and a pause does not depend on the store.
 LONG |= {"stop --now rf 2", "pause and resume rf 2"}
 # These need the hooks or the statement log of the stand-in.
-STANDIN_ONLY = ("a creation that fails", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
+STANDIN_ONLY = ("a creation that", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
                 "source lost", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
@@ -430,6 +430,21 @@ def drover_killed(case, rf):
     case.check_all()
 
 
+def creation_that_changes_its_cluster(case):
+    """A half-built cluster is given up when a member returns late. Taking a shard out has the same effect."""
+    case.node(2).hook("hold:1:^CREATE TABLE IF NOT EXISTS drover_")
+    run = case.drover.start(*case.create_args(3, 3, (1, 2, 3)))
+    case.until(lambda: case.node(2).is_hook_met())
+    run.kill()
+    case.drover.finish(run)
+    case.node(2).hook()
+    [first] = case.node(3).clusters()
+    case.node(1).ask(f"ALTER CLUSTER {first} DROP system.users_s0")
+    case.drover.must("run", 1, "--yes", "--quiet")
+    must(first not in case.node(1).clusters(), "the first cluster is still there")
+    case.fill().check_all()
+
+
 def node_killed(case, rf, number):
     """A short death of a node is waited for."""
     run, before = begin_slowly(case, rf)
@@ -473,6 +488,7 @@ def cases():
     out["refusals"] = refusals
     out["roll back too late"] = roll_back_too_late
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
+    out["a creation that changes its cluster"] = creation_that_changes_its_cluster
     out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)

@@ -43,7 +43,8 @@ static enum dr_code make(struct manticore_site *s, const struct dr_copies_comman
                          .columns = dr_json_get_string(s->record, "columns"),
                          .options = dr_json_get_string(s->record, "extra")));
     }
-    return replicate(s, c, err);
+    DR_TRY(replicate(s, c, err));
+    return site_prune(s, NULL, err); /* a retry may have given up a half-built cluster */
 }
 
 static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
