@@ -18,8 +18,8 @@ import table_manticore_transfer
 from table_manticore_lib import Case, Nodes
 from table_lib import INPUT_OR_REFUSED, names
 from manticore_real import is_available
-from harness import (BUILD, DONE, EARLY, IS_LONG, NAMES, REFUSED, ROLLED_BACK, UNHEALTHY, attempt, choose, finish, must,
-                     run_in)
+from harness import (BLOCKED, BUILD, DONE, EARLY, IS_LONG, NAMES, REFUSED, ROLLED_BACK, UNHEALTHY, attempt, choose,
+                     finish, must, run_in)
 
 SHARDS = 3
 DELAY_MS = 1200
@@ -37,7 +37,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
 LONG |= {"stop --now rf 2", "pause and resume rf 2"}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
-                "source lost", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
+                "source ", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 HELD_JOIN = "hold:1:^JOIN CLUSTER"
@@ -445,6 +445,18 @@ def creation_that_changes_its_cluster(case):
     case.fill().check_all()
 
 
+def source_that_leaves_first(case):
+    """It does so when the new holder is just returning. The only copy must not stay in a cluster of its own."""
+    ready(case, 1, shards=4)
+    case.node(4).hook("fail_always:1:^ALTER CLUSTER .* DROP")
+    case.drover.must(*case.rebalance_args("--give-up", "1s", add=(4,)), wanted=BLOCKED)
+    case.node(4).hook()
+    [cluster] = case.node(4).clusters()
+    next(node for node in case.nodes.all if cluster in node.clusters()).ask(f"EXIT CLUSTER {cluster}")
+    must(case.settle(2) == "done" and not case.node(4).clusters(), "the cluster is still there")
+    case.check_all()
+
+
 def node_killed(case, rf, number):
     """A short death of a node is waited for."""
     run, before = begin_slowly(case, rf)
@@ -489,6 +501,7 @@ def cases():
     out["roll back too late"] = roll_back_too_late
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
     out["a creation that changes its cluster"] = creation_that_changes_its_cluster
+    out["source that leaves first"] = source_that_leaves_first
     out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)

@@ -85,16 +85,14 @@ static bool misses_only_down_nodes(const struct manticore_site *s, const struct 
                                    const char *cluster)
 {
     json_int_t members = 0;
-    bool has_down = false;
     for (size_t i = 0; i < s->node_count; i++) {
         const struct site_node *other = &s->node[i];
         if (other->facts == NULL && !other->is_down) {
             return false;
         }
-        has_down = has_down || other->is_down;
         members += !other->is_down && site_cluster(other, cluster) != NULL;
     }
-    return has_down &&
+    return site_has_down(s) &&
            (members == 1 || members == dr_json_get_integer(site_cluster(n, cluster), "size"));
 }
 

@@ -37,6 +37,7 @@ static enum dr_code replicate(struct manticore_site *s, const struct dr_copies_c
 static enum dr_code make(struct manticore_site *s, const struct dr_copies_command *c,
                          struct dr_err *err)
 {
+    const bool is_retry = site_has_copy(s, site_find(s, c->source), site_number_at(c->shards, 0));
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         DR_TRY(site_send(site_find(s, c->source), err, .verb = DR_MC_CREATE_TABLE,
                          .table = site_shard(s, site_number_at(c->shards, k)).text,
@@ -44,7 +45,7 @@ static enum dr_code make(struct manticore_site *s, const struct dr_copies_comman
                          .options = dr_json_get_string(s->record, "extra")));
     }
     DR_TRY(replicate(s, c, err));
-    return site_prune(s, NULL, err); /* a retry may have given up a half-built cluster */
+    return is_retry ? site_prune(s, NULL, err) : DR_OK; /* it may have left a half-built cluster */
 }
 
 static enum dr_code publish(struct manticore_site *s, const struct dr_copies_command *c,
@@ -56,10 +57,8 @@ static enum dr_code publish(struct manticore_site *s, const struct dr_copies_com
 static enum dr_code withdraw(struct manticore_site *s, const struct dr_copies_command *c,
                              struct dr_err *err)
 {
-    bool can_count = true; /* through the wrapper; dropping a shard checks its rows once more */
-    for (size_t i = 0; i < s->node_count; i++) {
-        can_count = can_count && !s->node[i].is_down;
-    }
+    /* It counts through the wrapper. Dropping a shard checks its rows once more. */
+    const bool can_count = !site_has_down(s);
     for (size_t i = 0; i < s->node_count; i++) {
         if (site_wrapper(s, &s->node[i]) != NULL) {
             DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_WITHDRAW, .table = c->table,

@@ -200,6 +200,15 @@ bool site_is_in_state(const struct manticore_site *s, const char *state)
     return strcmp(dr_json_get_string(s->record, "state"), state) == 0;
 }
 
+bool site_has_down(const struct manticore_site *s)
+{
+    bool has = false;
+    for (size_t i = 0; i < s->node_count; i++) {
+        has = has || s->node[i].is_down;
+    }
+    return has;
+}
+
 bool site_is_serving(const struct site_node *n)
 {
     return n->facts != NULL && !n->is_down;

@@ -251,12 +251,35 @@ static bool holds_any(const struct manticore_site *s, const struct site_node *n)
     return holds;
 }
 
+/* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it
+ * returns, so its copy refuses writes. */
+static enum dr_code go_on_without(struct manticore_site *s, size_t shard, struct dr_err *err)
+{
+    const struct site_set holders = site_holders(s, shard);
+    struct site_node *n = holders.node[0];
+    const struct site_name cluster = site_cluster_of(s, n, shard);
+    if (!site_is_serving(n) || cluster.text[0] == '\0') {
+        return DR_OK;
+    }
+    bool is_alone = holders.count == 1;
+    for (size_t i = 0; i < s->node_count; i++) {
+        is_alone = is_alone && (&s->node[i] == n || s->node[i].is_down ||
+                                !site_in_sync(s, n, &s->node[i], shard));
+    }
+    return is_alone ? site_detach(s, n, shard, err) : site_need_quorum(s, n, cluster.text, err);
+}
+
 enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command *c,
                        struct dr_err *err)
 {
     DR_TRY(is_ending(s) ? DR_OK : site_route(s, true, err));
     for (size_t i = 0; i < s->node_count; i++) {
         DR_TRY(drop_spares(s, &s->node[i], err));
+    }
+    /* A spare that left while the holder was returning has left that alone in the cluster. With a
+     * node down, the cluster stays until site_notice has judged it. */
+    for (size_t shard = 0; !is_ending(s) && !site_has_down(s) && shard < s->shard_count; shard++) {
+        DR_TRY(site_holders(s, shard).count == 1 ? go_on_without(s, shard, err) : DR_OK);
     }
     DR_TRY(site_prune(s, c->clusters, err));
     for (size_t i = 0; i < s->node_count; i++) {
@@ -309,24 +332,6 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
         DR_TRY(await_loss(s, shard, end, err));
     }
     return DR_OK;
-}
-
-/* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it
- * returns, so its copy refuses writes. */
-static enum dr_code go_on_without(struct manticore_site *s, size_t shard, struct dr_err *err)
-{
-    const struct site_set holders = site_holders(s, shard);
-    struct site_node *n = holders.node[0];
-    const struct site_name cluster = site_cluster_of(s, n, shard);
-    if (!site_is_serving(n) || cluster.text[0] == '\0') {
-        return DR_OK;
-    }
-    bool is_alone = holders.count == 1;
-    for (size_t i = 0; i < s->node_count; i++) {
-        is_alone = is_alone && (&s->node[i] == n || s->node[i].is_down ||
-                                !site_in_sync(s, n, &s->node[i], shard));
-    }
-    return is_alone ? site_detach(s, n, shard, err) : site_need_quorum(s, n, cluster.text, err);
 }
 
 /* Other nodes may be dead as well. Their turn comes with their own `table node down`. */
