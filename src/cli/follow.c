@@ -422,8 +422,8 @@ void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
     if (op->archive_until == 0) {
         dr_cli_say(c, "undo: drover rollback %lld", (long long)op->id);
     } else {
-        dr_cli_say(c, "undo: drover rollback %lld (until %s)", (long long)op->id,
-                   dr_show_when(op->archive_until, until, sizeof until));
+        dr_cli_say(c, "undo until %s: drover rollback %lld",
+                   dr_show_when(op->archive_until, until, sizeof until), (long long)op->id);
     }
 }
 

@@ -462,7 +462,7 @@ def the_undo_can_be_pasted_whatever_the_folder(s):
     s.run(PURGE, "id <= 5", "-y")
     said = s.run(PURGE, "id > 290", "-y", "--data", "it's other").stderr
     explained = s.run("explain 1", "--data", "it's other").stdout
-    undo = re.search(r"drover (rollback .*) \(", said)[1]
+    undo = re.search(r"drover (rollback .*)", said)[1]
     assert undo in explained, explained
     s.run(undo, "-y")
     same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
@@ -474,7 +474,7 @@ def the_undo_of_a_daemons_operation_can_be_pasted(s):
     s.serve()
     s.env["DROVER_DATA"] = f"{s.folder}/data"
     said = s.run(PURGE, "id > 290", "-y", "--server", s.env.pop("DROVER_SERVER")).stderr
-    s.run(re.search(r"drover (rollback .*) \(", said)[1], "-y")
+    s.run(re.search(r"drover (rollback .*)", said)[1], "-y")
     same(s.sql("SELECT min(id), max(id) FROM events"), [(6, 300)])
 
 
