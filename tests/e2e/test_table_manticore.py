@@ -37,7 +37,7 @@ LONG |= {"make rf 1", "make rf 2", "rehearse rf 3", "drop and undo rf 1",
 LONG |= {"stop --now rf 2", "pause and resume rf 2"}
 # These need the hooks or the statement log of the stand-in.
 STANDIN_ONLY = ("a creation that", "pause and resume", "a node killed in a rollback", "unfit nodes", "long join",
-                "source ", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
+                "source ", "cluster taken", "node still catching up", *table_manticore_transfer.STANDIN_ONLY)
 SESSIONS = "SELECT * FROM @@system.sessions LIMIT 1000"
 SLOW_JOIN = f"delay={DELAY_MS}:1:^JOIN CLUSTER"
 HELD_JOIN = "hold:1:^JOIN CLUSTER"
@@ -457,6 +457,39 @@ def source_that_leaves_first(case):
     case.check_all()
 
 
+def source_that_waits_for_the_holder(case):
+    """A holder that is catching up may lack rows which only the old copy has."""
+    ready(case, 1, shards=4)
+    case.node(4).hook("fail_always:1:^ALTER CLUSTER .* DROP")
+    case.drover.must(*case.rebalance_args("--give-up", "1s", add=(4,)), wanted=BLOCKED)
+    case.node(4).hook()
+    case.node(4).configure(is_catching_up=True)
+    copies = [node.tables(is_system=True) for node in case.nodes.all]
+    case.drover.must("quarantine", "retry", 2)
+    said = case.drover.run("run", 2, "--yes", "--quiet")
+    must([node.tables(is_system=True) for node in case.nodes.all] == copies, f"the old copy is gone: {said}")
+    case.node(4).configure()
+    must(case.settle(2) == "done", "the move does not end")
+    case.check_all()
+
+
+def cluster_taken_meanwhile(case):
+    """Peers share the names of clusters, so one that was seen empty can have a table by the time it is deleted."""
+    ready(case, 1, shards=4)
+    for node in case.nodes.all:
+        node.hook("hold:1:'deleting'")
+    run = case.drover.start(*case.rebalance_args(add=(4,)))
+    case.until(lambda: any(node.is_hook_met() for node in case.nodes.all))
+    [cluster] = case.node(4).clusters()
+    case.node(4).ask("CREATE TABLE theirs (title text)")
+    case.node(4).ask(f"ALTER CLUSTER {cluster} ADD theirs")
+    for node in case.nodes.all:
+        node.hook()
+    case.drover.finish(run)
+    must(case.drover.status(2) == "done", "the move does not end")
+    must([c["tables"] for c in case.node(4).clusters().values()] == [{"theirs"}], "their cluster is gone")
+
+
 def node_killed(case, rf, number):
     """A short death of a node is waited for."""
     run, before = begin_slowly(case, rf)
@@ -502,6 +535,8 @@ def cases():
     out["a creation that fails at a folder"] = creation_that_fails_at_a_folder
     out["a creation that changes its cluster"] = creation_that_changes_its_cluster
     out["source that leaves first"] = source_that_leaves_first
+    out["source that waits for the holder"] = source_that_waits_for_the_holder
+    out["cluster taken meanwhile"] = cluster_taken_meanwhile
     out["released layout"] = released_layout
     for rf in (1, 2):
         out[f"a creation that fails rf {rf}"] = lambda c, rf=rf: creation_that_fails(c, rf)

@@ -172,6 +172,9 @@ static enum dr_code delete_cluster(struct manticore_store *s, const struct dr_ma
     struct manticore_cluster *there = NULL;
     DR_TRY(manticore_cluster_read(s, c->cluster, a, &there, err));
     if (there != NULL) {
+        if (c->is_only_empty && there->tables[0] != '\0') {
+            return DR_OK; /* a peer has taken it since it was seen empty */
+        }
         DR_TRY(manticore_send(s, c, a, err));
     }
     manticore_folder_sweep(s, c, a);

@@ -59,13 +59,26 @@ bool site_in_one_cluster(const struct manticore_site *s, const struct site_node 
            site_is_one_component(site_cluster(a, name.text), site_cluster(b, name.text));
 }
 
+static bool is_catching_up(const struct manticore_site *s, const struct site_node *n, size_t shard)
+{
+    const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
+    return site_has_status(cluster, "primary") &&
+           strcmp(dr_json_get_string(cluster, "node_state"), "joining") == 0;
+}
+
+enum dr_code site_need_caught_up(const struct manticore_site *s, const struct site_node *n,
+                                 size_t shard, struct dr_err *err)
+{
+    return is_catching_up(s, n, shard)
+               ? dr_fail(err, DR_BUSY, "%s is still catching up; try again later", n->name)
+               : DR_OK;
+}
+
 bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
                   const struct site_node *b, size_t shard)
 {
-    const struct site_name name = site_cluster_of(s, a, shard);
-    return site_in_one_cluster(s, a, b, shard) &&
-           strcmp(dr_json_get_string(site_cluster(a, name.text), "node_state"), "joining") != 0 &&
-           strcmp(dr_json_get_string(site_cluster(b, name.text), "node_state"), "joining") != 0;
+    return site_in_one_cluster(s, a, b, shard) && !is_catching_up(s, a, shard) &&
+           !is_catching_up(s, b, shard);
 }
 
 bool site_misses_member(const struct manticore_site *s, const struct site_node *n,
@@ -118,8 +131,7 @@ enum dr_code site_need_quorum(struct manticore_site *s, struct site_node *n, con
 
 /* --- leaving --- */
 
-enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
-                              enum dr_manticore_verb verb, const char *cluster, struct dr_err *err)
+static const char *any_peer(const struct manticore_site *s, const struct site_node *n)
 {
     const char *peer = NULL;
     for (size_t i = 0; i < s->node_count; i++) {
@@ -127,7 +139,13 @@ enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
             peer = site_binary(&s->node[i]);
         }
     }
-    return site_send(n, err, .verb = verb, .cluster = cluster, .at = peer);
+    return peer;
+}
+
+enum dr_code site_end_cluster(struct manticore_site *s, struct site_node *n,
+                              enum dr_manticore_verb verb, const char *cluster, struct dr_err *err)
+{
+    return site_send(n, err, .verb = verb, .cluster = cluster, .at = any_peer(s, n));
 }
 
 /* Waits until `n` has applied what the other members have or, with `is_ahead`, the reverse. */
@@ -219,7 +237,8 @@ static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node
     DR_TRY(site_note(s, n, "deleting", cluster, err));
     for (size_t i = 0; i < s->node_count && is_empty(s, cluster); i++) {
         if (s->node[i].facts != NULL) {
-            DR_TRY(site_end_cluster(s, &s->node[i], DR_MC_DELETE_CLUSTER, cluster, err));
+            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_DELETE_CLUSTER, .cluster = cluster,
+                             .at = any_peer(s, &s->node[i]), .is_only_empty = true));
         }
     }
     DR_TRY(site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,

@@ -86,12 +86,8 @@ static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct d
     int best = -1;
     for (uint32_t i = 0; i < holders.count; i++) {
         struct site_node *n = holders.node[i];
-        const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
         DR_AUTO(json) json_t *size = NULL;
-        if (site_has_status(cluster, "primary") &&
-            strcmp(dr_json_get_string(cluster, "node_state"), "joining") == 0) {
-            return dr_fail(err, DR_BUSY, "%s is still catching up; try again later", n->name);
-        }
+        DR_TRY(site_need_caught_up(s, n, shard, err));
         if (!site_has_copy(s, n, shard)) {
             continue;
         }

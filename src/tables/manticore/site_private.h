@@ -92,6 +92,9 @@ bool site_is_one_component(const json_t *a, const json_t *b);
 /* Whether the copies are in sync, or will be once one of them has caught up. */
 bool site_in_one_cluster(const struct manticore_site *s, const struct site_node *a,
                          const struct site_node *b, size_t shard);
+/* DR_BUSY while a node that has restarted may still lack writes to the shard. */
+DR_MUST enum dr_code site_need_caught_up(const struct manticore_site *s, const struct site_node *n,
+                                         size_t shard, struct dr_err *err);
 /* Whether a write to either copy reaches the other. */
 bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
                   const struct site_node *b, size_t shard);

@@ -187,6 +187,7 @@ enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size
     if (keeper == NULL || site_set_has(&holders, n) || !site_has_copy(s, n, shard)) {
         return DR_OK;
     }
+    DR_TRY(site_need_caught_up(s, keeper, shard, err));
     DR_TRY(holders.count == 1 && site_in_sync(s, keeper, n, shard)
                ? site_detach(s, keeper, shard, err)
                : leave_cluster(s, n, shard, err));
