@@ -250,6 +250,49 @@ def a_held_erasure_does_not_bring_back_whom_its_repeat_has_erased(site):
         assert [ids(shop, table) for table in ("users", "orders", "notes")] == [[1, 2], [1, 2], [2]]
 
 
+@case("sqlite", "postgres")
+def what_a_hold_has_left_under_a_masked_person_is_not_certified_as_absent(site):
+    for is_held in True, False:
+        shop = open_shop(site)
+        the_map = json.loads(shop.map.read_text())
+        the_map["places"]["users"] |= {"mask": {"email": None}, "children": {"orders": "delete"}}
+        shop.map.write_text(json.dumps(the_map))
+        shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where",
+                  f"id = {3 if is_held else 1}", "--note", "x")
+        erase(shop, "email=ann@x")
+        shop.json("legal-hold", "release", "case")
+        assert shop.json("status", erase(shop, "email=ann@x"))["verdict"]["verified"] != is_held
+        shop.replay()
+        assert ids(shop, "orders") == [1, 2]
+
+
+@case("sqlite", "postgres")
+def a_person_who_was_restored_and_erased_again_stays_out_of_the_first_archive(site):
+    for others in [], ["email=cy@x"]:
+        shop = open_shop(site)
+        first = erase(shop, "email=ann@x", *others)
+        shop.json("restore", part_with(shop, "users", 3), "email=ann@x", "--yes")
+        erase_finally(shop, "email=ann@x")
+        assert roll_back(shop, first) == [2], others
+        assert [ids(shop, table) for table in ("users", "orders")] == [[1, 2], [1, 2]]
+
+
+@case("sqlite", "postgres")
+def a_held_erasure_does_not_lock_archived_evidence_away(site):
+    shop = open_shop(site, ORDERS + "INSERT INTO orders VALUES (4, 3);")
+    evidence = purge(shop, "orders", 4)
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id = 3",
+              "--with-children", "--note", "x")
+    held = erase(shop, "email=ann@x")
+    shop.json("subject", "finalize", held, "--yes", code=REFUSED)
+    assert "case" in shop.json("subject", "list")["erasures"][0]["waits_because"]
+    assert roll_back(shop, held, evidence) == [0, 0] and ids(shop, "orders") == [1, 2, 3, 4]
+    purge(shop, "orders", 1)
+    held = erase(shop, "email=ann@x")
+    shop.json("legal-hold", "release", "case")
+    shop.json("subject", "finalize", held, "--yes")
+
+
 @case("sqlite")
 def a_held_erasure_can_be_undone_after_that_of_a_colleague(site):
     shop = open_shop(site, ORDERS + "ALTER TABLE users ADD firm INT DEFAULT 1; INSERT INTO notes VALUES (1, 3);")

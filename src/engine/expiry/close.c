@@ -14,15 +14,13 @@
 #include "engine/expiry/expiry_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
+#include "engine/queue/legal_holds.h"
 #include "engine/queue/passwords.h"
 
 enum { WHEN_BYTES = 32 };
 
-typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op, void *arg,
-                                     struct dr_err *err);
-
-static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_visit visit, void *arg,
-                                   struct dr_err *err)
+static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id,
+                                   dr_erasure_archive_visit visit, void *arg, struct dr_err *err)
 {
     struct dr_op op = {0};
     for (int64_t id = 0;;) {
@@ -41,6 +39,18 @@ static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, vo
     return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
 }
 
+/* An erasure withholds its people's items in older archives, whether or not they are evidence. So
+ * one that a hold has touched stays undoable while a hold keeps such an archive. */
+static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *e,
+                                   struct dr_err *err)
+{
+    uint64_t held = 0;
+    if (e->state == DR_ERASURE_DONE && !e->is_closing) {
+        DR_TRY(dr_queue_held(q, e->op_id, &held, err));
+    }
+    return held > 0 ? dr_erasure_each_older_archive(q, e, guard_archive, NULL, err) : DR_OK;
+}
+
 enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,
                                     struct dr_err *err)
 {
@@ -49,7 +59,8 @@ enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure 
         return DR_OK;
     }
     if (e->state != DR_ERASURE_OPEN) {
-        return each_of_family(q, e->op_id, guard_archive, NULL, err);
+        DR_TRY(each_of_family(q, e->op_id, guard_archive, NULL, err));
+        return guard_evidence(q, e, err);
     }
     DR_TRY(dr_queue_op(q, e->op_id, &op, err));
     return dr_fail(err, DR_REFUSED,

@@ -319,21 +319,23 @@ static bool may_have_rest(const json_t *certificate, const struct subject_site *
 }
 
 /* Of a finally erased person only hashes are left, so a search that finds nothing proves nothing.
- * The same holds at once for an address that only a lead connected with the account. */
+ * The same holds at once for an address that only a lead connected with the account, and for an id
+ * that a live row still has, such as their own masked one. */
 static void doubt_forgotten(struct preparer *p)
 {
     struct subject_search *s = p->search;
     const size_t *own = NULL;
     int64_t checked = -1, doubted = -1;
+    const bool is_id_lost =
+        json_object_size(p->archives.reused) > 0 ||
+        (s->map->place[0]->lead_count > 0 && json_object_size(s->recalled) == 0);
     for (size_t i = 0; own == NULL && i < s->site_count; i++) {
         own = s->site[i]->own;
     }
     for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
         const struct history *h = &p->history[n];
         DR_AUTO(json) json_t *certificate = NULL;
-        const bool is_forgotten =
-            h->is_final || (h->is_undoable && s->map->place[0]->lead_count > 0 &&
-                            json_object_size(s->recalled) == 0);
+        const bool is_forgotten = h->is_final || (h->is_undoable && is_id_lost);
         if (!is_forgotten || h->last_op == checked || (own != NULL && own[n] != 0)) {
             continue;
         }

@@ -45,6 +45,8 @@ DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct e
 
 /* ---- release.c ---- */
 
+#define ERASURE_RESTORED INT64_MAX /* the time in `shared` of a restored person's values */
+
 /* Adds to the list the people whose own item the rollback of a part after `part_id` has not put
  * back, because its key is taken. Their other items would go to the new owner. */
 DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,

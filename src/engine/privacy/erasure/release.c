@@ -161,6 +161,9 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, jso
     {
         const size_t before = json_object_size(json_object_get(m->sets, name));
         erasure_sets_remove(m->sets, name, set);
+        for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at)) {
+            (void)json_integer_set(json_object_iter_value(at), ERASURE_RESTORED);
+        }
         *is_done_out &= json_object_size(json_object_get(m->sets, name)) == before;
     }
     if (*is_done_out) {

@@ -76,6 +76,23 @@ static bool is_erased_again(const struct erasure_marks *own, const struct erasur
     return list != NULL;
 }
 
+/* For a person whom a restore has brought back, the erasure's archive is just an older one. */
+static void forget_restored(struct erasure_marks *own)
+{
+    const char *name = NULL, *hash = NULL;
+    json_t *set = NULL, *at = NULL;
+    void *next = NULL;
+    json_object_foreach(own->shared, name, set)
+    {
+        json_object_foreach_safe(set, next, hash, at)
+        {
+            if (json_integer_value(at) == ERASURE_RESTORED) {
+                (void)json_object_del(set, hash);
+            }
+        }
+    }
+}
+
 /* A finished erasure has judged its items while they were live, so no other claims its people.
  * After a stop, a hold or a rollback, a later erasure is more likely a second attempt. That misses
  * the items whose links the first has masked, so for one held person the first counts too. */
@@ -98,6 +115,7 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         return DR_OK; /* its map may have been wrong, and have taken others' items */
     }
     DR_AUTO(json) json_t *all = json_object();
+    forget_restored(own);
     if (!(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
         return dr_fail_text(err);
     }
