@@ -117,6 +117,7 @@ def times_are_found_by_their_values_and_people_get_no_policy(site):
               "pets": ("born date, wurf text", "'2020-01-01', '1995-01-01'"),
               "benutzer": ("email text, created_at date", "'a', '2020-01-01'"),
               "auth": ("password_hash text, created_at date", "'a', '2020-01-01'"),
+              "django_migrations": ("applied date", "'2020-01-01'"),
               "konten": ("id int PRIMARY KEY, created_at date", "n, '2020-01-01'"),
               "things": ("owner_id int, FOREIGN KEY (owner_id) REFERENCES konten (id)", "n")}
     for name, (columns, values) in tables.items():

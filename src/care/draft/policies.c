@@ -193,6 +193,8 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
             dr_str_add(
                 out,
                 "  #   It seems to hold people, who must not go by age. See drover subject map.\n");
+        } else if (dr_outline_has_word(name_of(table[i]), "migrations flyway databasechangelog")) {
+            dr_str_add(out, "  #   It seems to list the applied migrations, which must stay.\n");
         } else if (column == NULL) {
             dr_str_add(out, "  #   No column with a time was found.\n");
         } else if (!is_fit_for_job(database_of(table[i])) || !is_fit_for_job(name_of(table[i])) ||
