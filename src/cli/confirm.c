@@ -204,8 +204,9 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
     const struct dr_kind *kind = dr_kinds_find(op->kind);
     const struct dr_kind_words *say = dr_kinds_words(op->kind);
     if (kind != NULL && kind->fixed_store != NULL) {
-        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.", op->kind, op->target,
-                       dr_human_count(op->steps, count, sizeof count));
+        (void)snprintf(buf, buf_bytes, "This is %s of %s in %s steps.%s", op->kind, op->target,
+                       dr_human_count(op->steps, count, sizeof count),
+                       op->is_irreversible ? " It cannot be undone." : "");
     } else {
         /* Steps that are commands have no count of their own. */
         const uint64_t items = dr_show_has_count(op)

@@ -218,8 +218,15 @@ static enum dr_code roll_back(struct dr_cli *c, const struct dr_rollback *r, int
     bool is_over = false;
     DR_TRY(is_needless(c, r, &is_over, err));
     if (is_over) {
+        if (op->is_archive_expired) {
+            dr_cli_warn("the archive of operation %lld is gone, so nothing is put back now",
+                        (long long)op->id);
+        }
         dr_cli_catch_up_records(c);
         return dr_cli_conclude(c, op->id, true, exit_out, err);
+    }
+    if (op->is_irreversible || op->is_archive_expired) { /* refuse before asking */
+        DR_TRY(dr_queue_check_rollback(c->queue, op->id, err));
     }
     show_differences(c, r);
     bool is_approved = op->wish == DR_WISH_ROLLBACK && op->status != DR_O_ROLLED_BACK &&

@@ -137,7 +137,7 @@ GUESSES = {
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
     "legal-hold add h user_id=2": "--where", "policy add": "policy suggest", "--version --data d": "drover version",
     "sql purge x": "help sql purge",  # wording: a command
-    "rollback": "OP"}
+    "archive expire 1 -n": "archive list", "subject finalize 1 -n": "subject list", "rollback": "OP"}
 
 
 def a_wrong_guess_gets_advice_and_runs_nothing(s):
@@ -262,9 +262,19 @@ def a_question_counts_the_other_tables_apart(s):
 def an_ending_leaves_out_what_is_zero_or_empty(s):
     add_children(s)
     said = s.run(f"{FAMILY} -y").stderr
-    assert "links" in said and "unused" not in said, said
+    assert "links" in said and "unused" not in said and not re.search(r" 0( |$)", said, re.M), said
     whole = s.run("report 1").stdout
     assert re.search(r"^unused +0", whole, re.M), whole
+
+
+def a_rollback_promises_no_rows_that_are_gone(s):
+    s.run(PURGE, "id <= 5", "-y", "--irreversible")
+    said = s.run("rollback 1", code=REFUSED).stderr
+    assert "irreversible" in said and "puts back" not in said, said
+    s.run(PURGE, "id <= 9", "-y")
+    s.run("rollback 2 -y")
+    s.run("archive expire 2 -y")
+    assert "warning:" in s.run("rollback 2 -y --quiet").stderr
 
 
 def a_held_drop_is_not_called_permanent(s):
@@ -331,6 +341,7 @@ places:
         same((s.rows(), s.sql("SELECT * FROM tags")), (299, []))
         assert "Type yes " in s.answer(typed, "rollback last")
         same(s.rows(), 300)
+    assert "undone" in s.run("subject erase --map map.yaml id=1 --irreversible", code=REFUSED).stderr
 
 
 def colour_is_only_for_a_terminal(s):
@@ -582,7 +593,7 @@ CASES = {function.__name__: function for function in (
     an_undo_says_that_it_has_suspended_the_policy, a_daemons_undo_says_that_it_has_suspended_the_policy,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
-    an_erasure_takes_a_yes_and_no_advice_for_purges)}
+    a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,

@@ -76,7 +76,8 @@ def lists_keyless_tables_filters_and_moves_obey(s):
     assert s.ids("listed", "id <= 300") == list(range(4, 300, 10))
     s.hold("c", "listed_history", "id = 101")  # the rollback of the move would take it out
     s.drover("rollback", "3", "--yes", code=9)
-    assert 101 in s.ids("listed_history")
+    advice = s.drover("quarantine", "list", "3")
+    assert 101 in s.ids("listed_history") and "--keep-dest" in advice and "--dest" not in advice, advice
 
 
 @case(*QUICK, "mariadb", long=ALL)

@@ -299,6 +299,23 @@ static bool is_zero_row(json_t *row)
     return has_counts && !has_items && !json_is_false(json_object_get(row, "verified"));
 }
 
+static void drop_zero_columns(json_t *list)
+{
+    const char *key;
+    json_t *value;
+    DR_AUTO(json) json_t *first = json_copy(json_array_get(list, 0));
+    json_object_foreach(first, key, value)
+    {
+        bool is_zero = json_is_integer(value);
+        for (size_t i = 0; is_zero && i < json_array_size(list); i++) {
+            is_zero = dr_json_get_integer(json_array_get(list, i), key) == 0;
+        }
+        for (size_t i = 0; is_zero && i < json_array_size(list); i++) {
+            (void)json_object_del(json_array_get(list, i), key);
+        }
+    }
+}
+
 static void print_list(json_t *list, struct dr_str *out)
 {
     struct dr_column column[DR_COLUMNS_MAX];
@@ -367,6 +384,9 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
             if (is_zero_row(json_array_get(value, i))) {
                 (void)json_array_remove(value, i);
             }
+        }
+        if (!with_zeros && is_totals) {
+            drop_zero_columns(value);
         }
         if (json_array_size(value) > 0) {
             print_list(value, out);

@@ -328,19 +328,21 @@ enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *r
 static enum dr_code reach_history(struct dr_step_run *run, struct dr_err *err)
 {
     DR_TRY(dr_move_begin(run, err));
-    DR_TRY(dr_dest_recognise(run->move->dest, err));
-    return dr_step_guard_history(run, err);
+    return dr_dest_recognise(run->move->dest, err);
 }
 
 enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err)
 {
     enum dr_code rc = reach_history(run, err);
+    const bool is_reached = rc == DR_OK;
+    if (is_reached) {
+        rc = dr_step_guard_history(run, err);
+    }
     if (rc != DR_OK && rc != DR_NOMEM && err != NULL) {
         const struct dr_err cause = *err;
-        rc = dr_fail(err, rc,
-                     "%s; roll back with --dest URL if its address or password has changed, or "
-                     "with --keep-dest to leave it as it is",
-                     cause.msg);
+        rc = dr_fail(err, rc, "%s; roll back %swith --keep-dest to leave it as it is", cause.msg,
+                     is_reached ? ""
+                                : "with --dest URL if its address or password has changed, or ");
     }
     return rc;
 }
