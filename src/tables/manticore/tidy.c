@@ -180,7 +180,8 @@ enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size
     const struct site_set holders = site_holders(s, shard);
     struct site_node *keeper = NULL;
     for (uint32_t i = 0; i < holders.count; i++) {
-        if (site_is_serving(holders.node[i]) && site_has_copy(s, holders.node[i], shard)) {
+        if (site_is_serving(holders.node[i]) && site_has_copy(s, holders.node[i], shard) &&
+            (keeper == NULL || site_need_caught_up(s, holders.node[i], shard, NULL) == DR_OK)) {
             keeper = holders.node[i];
         }
     }
