@@ -140,6 +140,18 @@ def nothing_held_goes_once_add_has_returned(s):
     assert s.items()["held"] == len(there) - 1
 
 
+@case(*QUICK)
+def add_does_not_wait_for_a_whole_step_that_began_with_it(s):
+    s.accounts("slow", 900)
+    env = dict(os.environ, DROVER_FAULT="worker.leased@1=delay:2000")
+    with running(DROVER, "--data", s.data, *s.job("slow", "id < 900"), "--rate", "20", env=env) as purge:
+        until(lambda: os.path.exists(s.data + "/queue.db") and any(op["steps"]["leased"] for op in s.json("status")))
+        s.hold("late", "slow", "account < 5")
+        assert s.ids("slow", "id = 899") == [899]
+        s.drover("tune", "1", "--rate", "0")
+        assert purge.wait(120) == 0
+
+
 @case("postgres", long=SERVERS)
 def add_waits_for_the_batch_in_flight(s):
     s.accounts("flight", 100)

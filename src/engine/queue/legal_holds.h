@@ -50,6 +50,9 @@ struct dr_legal_watch *dr_queue_legal_watch(struct dr_queue *q);
  * "store"}]. */
 DR_MUST enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_t **out,
                                              struct dr_err *err);
+/* Whether the lease is, or was, one of those for any hold. */
+DR_MUST enum dr_code dr_queue_is_awaited(struct dr_queue *q, const struct dr_lease *l, bool *out,
+                                         struct dr_err *err);
 /* Whether one of those still has the same lease. */
 DR_MUST enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,
                                                 struct dr_err *err);

@@ -13,16 +13,30 @@ static bool can_destroy(const struct dr_step_run *run)
     return !run->lease->is_undo || (store != NULL && dr_store_restore_needs_holds(store));
 }
 
+/* A hold may have come between the lease and its reading of the holds. The step then obeys it, but
+ * `add` cannot know that, and waits for the lease to end. */
+static enum dr_code yield_to_add(struct dr_step_run *run, struct dr_err *err)
+{
+    bool is_awaited = false;
+    if (run->legal_version > 0) {
+        DR_TRY(dr_queue_is_awaited(run->env->queue, run->lease, &is_awaited, err));
+    }
+    run->legal_version = is_awaited ? -1 : run->legal_version; /* given back before a batch */
+    return DR_OK;
+}
+
 enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_session *s = &run->env->session;
     struct dr_queue *q = can_destroy(run) ? run->env->queue : NULL;
     if (s->store == NULL) {
-        return dr_legal_hold_version(q, &run->legal_version, err);
+        DR_TRY(dr_legal_hold_version(q, &run->legal_version, err));
+        return yield_to_add(run, err);
     }
     const enum dr_code rc = dr_legal_hold_apply(q, run->lease->store_url, s->store, err);
     run->legal_version = dr_store_legal_holds(s->store)->version;
     DR_TRY(rc);
+    DR_TRY(yield_to_add(run, err));
     DR_TRY(dr_legal_hold_guard_session(s, err));
     return dr_legal_count_before(q, run->lease, s->store, err);
 }

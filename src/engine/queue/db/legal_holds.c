@@ -205,6 +205,18 @@ enum dr_code dr_queue_deleting_steps(struct dr_queue *q, const char *name, json_
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
+enum dr_code dr_queue_is_awaited(struct dr_queue *q, const struct dr_lease *l, bool *out,
+                                 struct dr_err *err)
+{
+    static const char sql[] = "SELECT count(*) FROM audit WHERE op_id=? AND event='hold_awaits' "
+                              "AND step_id=? AND items=?";
+    int64_t found = 0;
+    enum dr_code rc =
+        dr_q_int(&q->r, &found, 0, err, sql, "iii", l->op_id, l->step_id, (int64_t)l->token);
+    *out = found != 0;
+    return rc;
+}
+
 enum dr_code dr_queue_is_still_deleting(struct dr_queue *q, const json_t *step, bool *out,
                                         struct dr_err *err)
 {
