@@ -266,6 +266,23 @@ def what_a_hold_has_left_under_a_masked_person_is_not_certified_as_absent(site):
         assert ids(shop, "orders") == [1, 2]
 
 
+@case("sqlite")
+def a_repeat_is_verified_if_a_newcomer_has_the_id_of_somebody_who_left_nothing(site):
+    shop = open_shop(site, ORDERS + "CREATE TABLE mails (id INTEGER PRIMARY KEY, a INT, b INT);"
+                                    "INSERT INTO mails VALUES (1, 2, 1);")
+    the_map = json.loads(shop.map.read_text())
+    the_map["places"]["mails"] = {"store": shop.db.url, "find": [{"a": "users.id"}, {"b": "users.id"}],
+                                  "shared": "keep"}
+    shop.map.write_text(json.dumps(the_map))
+    shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "orders", "--where", "id = 2",
+              "--note", "x")
+    erase(shop, "email=ann@x", "email=cy@x")
+    shop.json("legal-hold", "release", "case")
+    shop.db.sql(DAN)
+    assert shop.json("status", erase(shop, "email=ann@x", "email=cy@x"))["verdict"]["verified"]
+    assert ids(shop, "orders") == [1, 8]
+
+
 @case("sqlite", "postgres")
 def a_person_who_was_restored_and_erased_again_stays_out_of_the_first_archive(site):
     for others in [], ["email=cy@x"]:
@@ -279,7 +296,10 @@ def a_person_who_was_restored_and_erased_again_stays_out_of_the_first_archive(si
 
 @case("sqlite", "postgres")
 def a_held_erasure_does_not_lock_archived_evidence_away(site):
-    shop = open_shop(site, ORDERS + "INSERT INTO orders VALUES (4, 3);")
+    shop = open_shop(site, ORDERS + "INSERT INTO orders VALUES (4, 3); CREATE TABLE logs (id INTEGER PRIMARY KEY);"
+                                    "INSERT INTO logs VALUES (1), (2);")
+    shop.purge("logs", "id = 1")
+    shop.json("legal-hold", "add", "other", "--url", shop.db.url, "--table", "logs", "--note", "x")
     evidence = purge(shop, "orders", 4)
     shop.json("legal-hold", "add", "case", "--url", shop.db.url, "--table", "users", "--where", "id = 3",
               "--with-children", "--note", "x")

@@ -14,13 +14,18 @@
 #include "engine/expiry/expiry_private.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/show.h"
+#include "engine/operation/steer.h"
+#include "engine/operation/stored.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/passwords.h"
 
 enum { WHEN_BYTES = 32 };
 
-static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id,
-                                   dr_erasure_archive_visit visit, void *arg, struct dr_err *err)
+typedef enum dr_code (*family_visit)(struct dr_queue *q, const struct dr_op *op, void *arg,
+                                     struct dr_err *err);
+
+static enum dr_code each_of_family(struct dr_queue *q, int64_t op_id, family_visit visit, void *arg,
+                                   struct dr_err *err)
 {
     struct dr_op op = {0};
     for (int64_t id = 0;;) {
@@ -39,16 +44,56 @@ static enum dr_code guard_archive(struct dr_queue *q, const struct dr_op *op, vo
     return op->has_children ? DR_OK : dr_legal_hold_guard_archive(q, op, err);
 }
 
-/* An erasure withholds its people's items in older archives, whether or not they are evidence. So
- * one that a hold has touched stays undoable while a hold keeps such an archive. */
+struct evidence {
+    struct dr_queue *queue;
+    struct erasure_marks *marks;
+};
+
+/* An archive that cannot be opened may have one. */
+static bool has_erased_table(const struct evidence *v, const struct dr_op *op)
+{
+    struct dr_err ignored = {0};
+    struct dr_rows *rows = NULL;
+    bool has = dr_look_open_whole(v->queue, op, &rows, &ignored) != DR_OK;
+    for (uint32_t i = 0; !has && i < dr_rows_table_count(rows); i++) {
+        for (size_t k = 0; k < json_array_size(v->marks->nearby); k++) {
+            has |= erasure_place_has_table(json_array_get(v->marks->nearby, k),
+                                           dr_rows_table_at(rows, i));
+        }
+    }
+    dr_rows_close(rows);
+    return has;
+}
+
+static enum dr_code guard_older(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct evidence *v = arg;
+    struct dr_err why = {0};
+    bool is_concerned = false;
+    if (erasure_may_have_items(op)) {
+        DR_TRY(erasure_marks_aim_at(v->marks, v->queue, op, &is_concerned, err));
+    }
+    const enum dr_code rc = is_concerned ? dr_legal_hold_guard_archive(v->queue, op, &why) : DR_OK;
+    return rc == DR_OK || !has_erased_table(v, op)
+               ? DR_OK
+               : dr_fail(err, rc, "a final erasure would withhold evidence for good: %s", why.msg);
+}
+
+/* An erasure withholds its people's items in older archives. So one that has met held items stays
+ * undoable while a hold keeps such an archive. */
 static enum dr_code guard_evidence(struct dr_queue *q, const struct dr_erasure *e,
                                    struct dr_err *err)
 {
+    DR_AUTO(marks) struct erasure_marks *marks = NULL;
     uint64_t held = 0;
     if (e->state == DR_ERASURE_DONE && !e->is_closing) {
         DR_TRY(dr_queue_held(q, e->op_id, &held, err));
     }
-    return held > 0 ? dr_erasure_each_older_archive(q, e, guard_archive, NULL, err) : DR_OK;
+    if (held == 0) {
+        return DR_OK;
+    }
+    DR_TRY(erasure_marks_add(q, e, false, &marks, err));
+    return dr_each_op(q, guard_older, &(struct evidence){q, marks}, err);
 }
 
 enum dr_code dr_erasure_check_final(struct dr_queue *q, const struct dr_erasure *e,

@@ -446,15 +446,6 @@ static void push_all(json_t **list, const json_t *rows)
     }
 }
 
-static enum dr_code count_older(struct dr_queue *q, const struct dr_op *op, void *arg,
-                                struct dr_err *err)
-{
-    struct certifier *c = arg;
-    c->older_archives++;
-    c->older_until = op->archive_until > c->older_until ? op->archive_until : c->older_until;
-    return DR_OK;
-}
-
 /* An operation's step ids are contiguous, and this step is the last. The searches come before it;
  * a plan of version 0.3.0 has none. */
 static enum dr_code certify(struct certifier *c, const json_t *command)
@@ -484,7 +475,8 @@ static enum dr_code certify(struct certifier *c, const json_t *command)
     for (int64_t id = first_search; id < c->lease->step_id; id++) {
         DR_TRY(add_search(c, id, c->err));
     }
-    DR_TRY(dr_erasure_each_older_archive(c->queue, &record, count_older, c, c->err));
+    DR_TRY(
+        dr_erasure_older_archives(c->queue, &record, &c->older_archives, &c->older_until, c->err));
     DR_AUTO(json) json_t *facts = facts_json(c, command, &record);
     /* A rollback needs to know that, and withdraws the certificate. */
     DR_TRY(dr_queue_note_held(c->queue, c->lease, dr_json_get_count(facts, "held"), c->err));

@@ -312,7 +312,8 @@ static bool may_have_rest(const json_t *certificate, const struct subject_site *
         (void)json_unpack(json_array_get(places, i), "{s:s, s:b, s:I, s:I, s?I}", "place", &name,
                           "verified", &is_verified, "kept", &kept, "held", &held, "shared",
                           &shared);
-        may = strcmp(name, site->name) != 0 || !is_verified || held + shared > 0 ||
+        may = strcmp(name, site->name) != 0 || !is_verified || held > 0 ||
+              (shared > 0 && site->sharing != DR_SUBJECT_SHARED_KEEP) ||
               (kept > 0 && site->action != DR_SUBJECT_KEEP);
     }
     return may;
@@ -326,17 +327,18 @@ static void doubt_forgotten(struct preparer *p)
     struct subject_search *s = p->search;
     const size_t *own = NULL;
     int64_t checked = -1, doubted = -1;
-    const bool is_id_lost =
-        json_object_size(p->archives.reused) > 0 ||
-        (s->map->place[0]->lead_count > 0 && json_object_size(s->recalled) == 0);
+    const bool is_id_taken = json_object_size(p->archives.reused) > 0;
     for (size_t i = 0; own == NULL && i < s->site_count; i++) {
         own = s->site[i]->own;
     }
     for (size_t n = 0; subject_ok(s) && n < json_array_size(s->people); n++) {
         const struct history *h = &p->history[n];
         DR_AUTO(json) json_t *certificate = NULL;
-        const bool is_forgotten = h->is_final || (h->is_undoable && is_id_lost);
-        if (!is_forgotten || h->last_op == checked || (own != NULL && own[n] != 0)) {
+        const bool is_forgotten =
+            h->is_final || (h->is_undoable && s->map->place[0]->lead_count > 0 &&
+                            json_object_size(s->recalled) == 0);
+        if (!(is_forgotten || (h->is_undoable && is_id_taken)) || h->last_op == checked ||
+            (own != NULL && own[n] != 0)) {
             continue;
         }
         checked = h->last_op;
@@ -344,7 +346,10 @@ static void doubt_forgotten(struct preparer *p)
                     ? dr_certificate_read(p->context->queue, checked, &certificate, &s->err)
                     : DR_OK;
         for (size_t i = 0; i < s->site_count; i++) {
-            if (may_have_rest(certificate, s->site[i])) {
+            const struct subject_site *root = s->site[i]->root;
+            /* A held child would have kept its parent. */
+            const bool is_gone = root != s->site[i] && root->action == DR_SUBJECT_DELETE;
+            if ((is_forgotten || !is_gone) && may_have_rest(certificate, s->site[i])) {
                 s->site[i]->is_partial = true;
                 doubted = (int64_t)n;
             }

@@ -99,12 +99,11 @@ DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *eras
 DR_MUST enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part,
                                         int64_t restore_id, struct dr_rows *restored,
                                         struct dr_err *err);
-/* Visits the other operations in its databases whose archives may still hold its people. */
-typedef enum dr_code (*dr_erasure_archive_visit)(struct dr_queue *q, const struct dr_op *op,
-                                                 void *arg, struct dr_err *err);
-DR_MUST enum dr_code dr_erasure_each_older_archive(struct dr_queue *q, const struct dr_erasure *e,
-                                                   dr_erasure_archive_visit visit, void *arg,
-                                                   struct dr_err *err);
+/* The archives of other operations in its databases, which may still hold its people: how many
+ * there are, and when the last of them expires. */
+DR_MUST enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                               uint64_t *count_out, dr_wall_ms *until_out,
+                                               struct dr_err *err);
 /* A part of dr_custody_expire_due: takes the names of finally erased people out of the texts of
  * operations without an archive. */
 DR_MUST enum dr_code dr_erasure_redact(struct dr_queue *q, struct dr_err *err);

@@ -515,25 +515,34 @@ enum dr_code erasure_trace_now(struct dr_queue *q, struct dr_err *err)
 struct census {
     struct dr_queue *queue;
     struct erasure_marks *marks;
-    dr_erasure_archive_visit visit;
-    void *arg;
+    uint64_t count;
+    dr_wall_ms until;
 };
 
-static enum dr_code offer_archive(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code count_archive(void *arg, const struct dr_op *op, struct dr_err *err)
 {
-    const struct census *c = arg;
+    struct census *c = arg;
     bool is_concerned = false;
-    if (erasure_may_have_items(op) && op->parent_id != c->marks->stored.record.op_id) {
-        DR_TRY(erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err));
-    }
-    return is_concerned ? c->visit(c->queue, op, c->arg, err) : DR_OK;
+    const enum dr_code rc =
+        erasure_may_have_items(op) && op->parent_id != c->marks->stored.record.op_id
+            ? erasure_marks_aim_at(c->marks, c->queue, op, &is_concerned, err)
+            : DR_OK;
+    c->count += is_concerned;
+    c->until = is_concerned && op->archive_until > c->until ? op->archive_until : c->until;
+    return rc;
 }
 
-enum dr_code dr_erasure_each_older_archive(struct dr_queue *q, const struct dr_erasure *e,
-                                           dr_erasure_archive_visit visit, void *arg,
-                                           struct dr_err *err)
+enum dr_code dr_erasure_older_archives(struct dr_queue *q, const struct dr_erasure *e,
+                                       uint64_t *count_out, dr_wall_ms *until_out,
+                                       struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *marks = NULL;
-    DR_TRY(erasure_marks_add(q, e, false, &marks, err));
-    return dr_each_op(q, offer_archive, &(struct census){q, marks, visit, arg}, err);
+    struct census c = {.queue = q};
+    enum dr_code rc = erasure_marks_add(q, e, false, &c.marks, err);
+    if (rc == DR_OK) {
+        rc = dr_each_op(q, count_archive, &c, err);
+    }
+    erasure_marks_destroy(c.marks);
+    *count_out = c.count;
+    *until_out = c.until;
+    return rc;
 }
