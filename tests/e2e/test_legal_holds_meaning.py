@@ -406,8 +406,11 @@ class History:
         if what == "forget":
             s.sql(f"UPDATE {p}people SET team = 7 WHERE id % 2 = {self.random.randint(0, 1)};")
         elif what == "detach" and len(notes) < 4:
-            notes.append(f"{p}notes_{len(notes) - 1}")
-            s.sql(f"ALTER TABLE {p}notes DETACH PARTITION {notes[-1]};")
+            n = len(notes) - 1
+            notes.append(f"{p}notes_{n}")
+            s.sql(f"CREATE TABLE IF NOT EXISTS {notes[-1]} PARTITION OF {p}notes"  # a purge may have dropped it
+                  f" FOR VALUES FROM ({n * 25}) TO ({n * 25 + 25});"
+                  f"ALTER TABLE {p}notes DETACH PARTITION {notes[-1]};")
         elif what == "rename" and self.places["lines"] == [p + "lines"]:
             self.places["lines"] = [p + "older", p + "lines"]
             s.sql(f"ALTER TABLE {p}lines RENAME TO {p}older;"
