@@ -193,6 +193,15 @@ def remove_a_node(case, rf):
     case.check_all()
 
 
+def source_that_fails_one_question(case):
+    """It is not dead, so it is not given up while it takes writes."""
+    ready(case, 2, (1, 2, 3, 4))
+    case.node(4).hook("fail:2:^(SELECT|SHOW)")
+    case.drover.must(*case.rebalance_args(remove=(4,)))
+    must(not case.node(4).tables(is_system=True), "it was given up")
+    case.check_all()
+
+
 def there_and_back_again(case, rf):
     """A node that left is new when it comes back, and nothing of its first time disturbs."""
     ready(case, rf, (1, 2, 3, 4), shards=4)
@@ -536,6 +545,7 @@ def cases():
     out["a creation that changes its cluster"] = creation_that_changes_its_cluster
     out["source that leaves first"] = source_that_leaves_first
     out["source that waits for the holder"] = source_that_waits_for_the_holder
+    out["source that fails one question"] = source_that_fails_one_question
     out["cluster taken meanwhile"] = cluster_taken_meanwhile
     out["released layout"] = released_layout
     for rf in (1, 2):

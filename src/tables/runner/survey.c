@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Surveys a job about a sharded table: the catalog's record, the job's nodes, whether
- * each answers, and what each has of the table. A dead node costs one try to connect. */
+ * each answers, and what each has of the table. A dead node costs one try to connect, unless it
+ * is to be removed. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/clock.h"
 #include "base/json_build.h"
 
 #include "base/text.h"
@@ -16,6 +18,8 @@
 enum {
     UUID_BYTES = 37,
     URL_BYTES = 4096,
+    LEAVING_PATIENCE_MS = 2000,
+    LEAVING_STEP_MS = 250,
     NAMES_TRIED_MAX = 256, /* of a table that is not there yet, per node */
     RECORDS_BLOCK_BYTES = 16 * 1024,
     SHARD_NAME_BYTES = 128,
@@ -202,6 +206,24 @@ static bool is_mistake(enum dr_code rc)
     return rc == DR_INPUT || rc == DR_UNSUPPORTED || rc == DR_NOMEM;
 }
 
+/* A node that --remove names is given up if it is dead, with whatever it is still being sent. One
+ * failure is too little for that. */
+static enum dr_code look_patiently(struct prober *p, const char *url, json_t *node,
+                                   struct dr_err *err)
+{
+    const bool is_leaving = dr_record_lists(p->request, "remove", dr_json_get_string(node, "name"));
+    enum dr_code rc = look_at(p, url, node, err);
+    const dr_mono_ms end = dr_mono_now() + LEAVING_PATIENCE_MS;
+    while (rc != DR_OK && is_leaving && !p->is_foreign && dr_mono_now() < end) {
+        (void)dr_wait_ms(LEAVING_STEP_MS, NULL, NULL);
+        (void)json_object_del(p->silent, url);
+        (void)json_array_clear(json_object_get(node, "shards"));
+        dr_err_clear(err);
+        rc = look_at(p, url, node, err);
+    }
+    return rc;
+}
+
 static enum dr_code probe(struct prober *p, const char *name, const char *url, bool is_new,
                           bool is_front, struct dr_err *err)
 {
@@ -225,7 +247,7 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
     bool is_left_out = dr_record_is_down(p->record, name) && strcmp(p->named, name) != 0 &&
                        strcmp(p->kind, "table.adopt") != 0;
     enum dr_code rc = is_left_out ? dr_fail(&why, DR_UNREACHABLE, "it was declared down")
-                                  : look_at(p, url, node, &why);
+                                  : look_patiently(p, url, node, &why);
     if (p->is_foreign || (is_new && rc == DR_READONLY)) {
         return dr_fail(err, DR_REFUSED, "node %s: %s", name, why.msg);
     }
