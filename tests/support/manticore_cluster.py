@@ -210,9 +210,11 @@ class Clusters:
         """Back after a stop: a peer that has the cluster gives its state; one that has it no more
         makes this copy an orphan."""
         is_unknown = False
+        with self.turn(name):  # so that the donor has each change that was ordered here
+            after = c["done"][-1:]
         for peer in peers:
             answer = self.try_ask(peer, {"op": "join", "name": name, "who": self.node.id,
-                                         "is_return": True}, 10.0)
+                                         "is_return": True, "after": after}, 10.0)
             if answer is not None and "error" not in answer:
                 return
             is_unknown = is_unknown or (answer is not None and "unknown cluster" in answer["error"])
@@ -392,7 +394,7 @@ class Clusters:
         for address in at:
             try:
                 ask_peer(address, {"op": "join", "name": name, "who": self.node.id,
-                                   "is_return": False}, 30.0)
+                                   "is_return": False, "after": []}, 30.0)
                 return
             except TROUBLE as e:
                 trouble = str(e)
@@ -544,15 +546,15 @@ class Clusters:
         with self.turn(name):
             self.need_ready(name)
             self.pass_tail_on(c)
-            return self.donate(c, name, who)
+            return self.donate(c, name, who, m["after"])
 
-    def donate(self, c, name, who):
+    def donate(self, c, name, who, after):
         with self.node.lock:
             view = sorted(set(c["view"]) | {who})
             known = sorted(set(c["nodes_set"]) | set(view), key=(c["nodes_set"] + view).index)
             tables = {t: self.node.tables[t] for t in c["tables"]}
             message = {"op": "install", "name": name, "view": view, "nodes_set": known,
-                       "tables": tables, "seqno": c["seqno"], "uuid": c["uuid"]}
+                       "tables": tables, "seqno": c["seqno"], "uuid": c["uuid"], "after": after}
         try:
             ask_peer(who, message, 30.0)
         except TROUBLE as e:
@@ -564,8 +566,11 @@ class Clusters:
         return {}
 
     def peer_install(self, m):
+        """A member may have asked just as it was let in again. The state then lacks what it has written since."""
         with self.node.lock:
             c = self.find(m["name"])
+            if c["done"][-1:] != m["after"]:
+                raise SqlError("cluster '%s' has changed since its state was asked for" % m["name"])
             for table, content in m["tables"].items():
                 other = self.of_table(table)
                 if other not in (None, m["name"]):

@@ -11,6 +11,7 @@ import tempfile
 import threading
 import unittest
 
+from manticore_engine import new_table
 from manticore_nodes import Node
 from manticore_real import is_available
 from manticore_sql import route
@@ -385,6 +386,18 @@ class Membership(Case):
         b.start()
         self.until(lambda: a.status("c", "status") == "primary" and
                    b.status("c", "status") == "primary", "primary again")
+
+    def test_a_late_transfer_takes_no_row_away(self):
+        a, b = self.nodes(2, has_hooks=True)
+        self.pair([a, b])
+        self.shard(a)
+        a.q("ALTER CLUSTER c ADD system.t_s0")
+        a.q("INSERT INTO c:system.t_s0 (id) VALUES (1)")
+        members = view(a, "c")
+        late = {"op": "install", "name": "c", "view": members, "nodes_set": members, "seqno": 0, "uuid": "",
+                "tables": {"system.t_s0": new_table([], [])}, "after": []}
+        self.assertRaises(SqlError, ask_peer, a.binary, late)
+        self.assertEqual(a.count("system.t_s0"), 1)
 
     def test_clean_stop_leaves_the_rest_primary(self):
         machines = self.nodes(2)
