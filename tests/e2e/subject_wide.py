@@ -2,6 +2,7 @@
 """Cases of test_subject_sql.py: an erasure takes few statements on the 142 tables of support/wide_site.py, and still
 notices what changes between its steps."""
 import contextlib
+import time
 
 import paths  # noqa: F401
 import wide_site
@@ -10,10 +11,12 @@ from harness import BLOCKED, case
 
 LOGGING = {"postgres": ("ALTER ROLE drover SET log_statement = 'all';", "ALTER ROLE drover RESET log_statement;"),
            "mariadb": ("SET GLOBAL general_log_file = 'queries', general_log = 1;", "SET GLOBAL general_log = 0;")}
+HEALTH_MARK, HEALTH_STATEMENTS = "SELECT 'horizon'", 7  # of one reading of PostgreSQL's health
 
 
 def count_statements(s, schema, places=()):
-    """Of erasing one user. `places` are tables with a place of their own."""
+    """Of erasing one user. `places` are tables with a place of their own. The health is read again each second,
+    which does not count, since a slow machine would fail by it."""
     if s.dialect == "postgres":
         s.sql(f"CREATE SCHEMA {schema}; SET search_path = {schema}; {wide_site.script(s.dialect)}")
     else:
@@ -25,14 +28,16 @@ def count_statements(s, schema, places=()):
     s.write_map("".join(f"\n  {wide_site.name(n)}: {{store: db, database: {schema}, find: {{{find}}}}}"
                         for n, find in finds.items()))
     s.admin(LOGGING[s.dialect][0])
+    began = time.monotonic()
     with wide_site.statements(s) as statements:
         s.subject("erase", f"email={wide_site.email(1)}", "--yes")
+    repeats = [text for text in statements if text.startswith(HEALTH_MARK)][1:1 + int(time.monotonic() - began)]
     s.admin(LOGGING[s.dialect][1])
     assert len(before) - len(s.sql(dump).splitlines()) == s.certificate()["deleted"] == wide_site.ROWS
     s.drover("rollback", "1", "--yes")
     assert s.sql(dump).splitlines() == before
     assert len(statements) > wide_site.ROWS
-    return len(statements)
+    return len(statements) - HEALTH_STATEMENTS * len(repeats)
 
 
 @case("postgres", long=("mariadb", "mysql"))
