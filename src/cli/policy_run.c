@@ -199,7 +199,7 @@ static enum dr_code run_for_client(struct dr_cli *c, int *exit_out, struct dr_er
         return report(c, json_pack("[O]", run), exit_out, err);
     }
     c->served->follow_id = dr_json_get_integer(run, "operation");
-    return DR_OK;
+    return dr_policy_settle(c->queue, err); /* starts the operation, if it was stored just now */
 }
 
 /* --- here ------------------------------------------------------------------------------------- */

@@ -145,10 +145,11 @@ class PolicySite(Site):
         return names
 
     @contextlib.contextmanager
-    def daemon(self, *options, data=None):
+    def daemon(self, *options, data=None, fault=""):
         port = reserve_port()
         address = f"127.0.0.1:{port}"
-        with running(DROVER, "--data", data or self.data, *options, "serve", "--listen", address) as process:
+        with running(DROVER, "--data", data or self.data, *options, "serve", "--listen", address,
+                     env=dict(os.environ, DROVER_FAULT=fault)) as process:
             process.port, process.url = port, f"http://{address}"
             until(lambda: process.poll() is not None or fetch(process, "/metrics"))
             assert process.poll() is None
@@ -529,6 +530,15 @@ def swap_config_map(site, number, text):
     (folder / "policies.yaml").write_text(text)
     (site.data / "..new").symlink_to(folder.name)
     (site.data / "..new").replace(site.data / "..data")
+
+
+@case("sqlite", long=BOTH)
+def a_client_follows_a_run_whose_operation_has_yet_to_start(site):
+    """The plan ends while the daemon reads the run for the client, and nothing else starts the operation soon."""
+    site.write(p={})
+    with site.daemon(fault="policy.runs=delay:3000,policy.launched=delay:6000") as daemon:
+        until(lambda: remote(daemon, "list")["policies"])
+        assert remote(daemon, "run", "p")["runs"][0]["items"] == 10
 
 
 @case("sqlite", long=BOTH)

@@ -11,6 +11,7 @@
 
 #include "base/backoff.h"
 #include "base/bell.h"
+#include "base/fault.h"
 #include "base/json_build.h"
 #include "care/policy/policy_private.h"
 #include "engine/queue/daemons.h"
@@ -259,6 +260,7 @@ static enum dr_code launch(struct dr_policy_runner *r, struct planner *p, struct
         dr_policy_attempt_destroy(t);
         return dr_fail(err, DR_NOMEM, "cannot start a thread for a policy's plan");
     }
+    dr_fault_mark("policy.launched");
     return DR_OK;
 }
 

@@ -2,6 +2,7 @@
 /* Policies and their runs as JSON, from the queue alone. Any thread. */
 #include <stdio.h>
 
+#include "base/fault.h"
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "care/policy/policy_private.h"
@@ -83,6 +84,7 @@ enum dr_code dr_policy_runs(struct dr_queue *q, const struct dr_policy_runs_quer
     *out = NULL;
     DR_TRY(dr_policy_check_restored(q, err));
     DR_TRY(dr_policy_settle_open(q, a, &open, err));
+    dr_fault_mark("policy.runs");
     DR_TRY(read_runs(q, query, a, &runs, err));
     json_t *list = json_array();
     for (size_t i = 0; i < runs.count; i++) {
