@@ -194,6 +194,21 @@ def lagging_new_member(case):
     case.check_all()
 
 
+def copy_sent_back_without_a_row(case):
+    """A rollback compares what it sends, as the move did, and sends it again."""
+    case.create(1, 2, (1, 2)).fill(5)
+    run = case.drover.start(*case.rebalance_args(add=(3,), remove=(2,), hold="1h"))
+    case.until_held(2)
+    case.node(3).hook("hold:1:^DROP TABLE IF EXISTS system.users_s0")
+    back = case.drover.start("rollback", 2, "--yes", "--quiet")
+    case.until(case.node(3).is_hook_met)
+    case.node(2).lose("system.users_s0", 3)
+    case.node(3).hook()
+    must_finish(case, back)
+    must_finish(case, run, ROLLED_BACK)
+    case.check_all()
+
+
 def drop_with_a_lagging_holder(case):
     """It still lists the shard that the other holder has detached, also for the next try."""
     case.create(1, 2, (1, 2)).fill(5)
@@ -214,6 +229,7 @@ STANDIN_ONLY = {
     "drover killed while read-only": partial(stopped_while_read_only, is_killed=True),
     "a node killed while read-only": partial(stopped_while_read_only, is_killed=False),
     "ports of additional clusters": ports_of_additional_clusters,
+    "a copy sent back without a row": copy_sent_back_without_a_row,
     "late writes": late_writes,
     "a slow write before a join": slow_write_before_a_join,
     "a lagging new member": lagging_new_member,

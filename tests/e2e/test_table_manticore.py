@@ -7,7 +7,9 @@ After each case every acknowledged row is found through every node's wrapper and
 shard's cluster is primary and synced with exactly the catalog's holders, nothing else lies on any
 node, and drover health is content."""
 import contextlib
+import json
 import os
+import pathlib
 import shutil
 import sys
 import tempfile
@@ -253,6 +255,21 @@ def give_up_a_dead_node(case, rf):
     case.check_while_writing(skip=(4,))
     case.node(4).start()
     case.written_more()
+    clean_node(case)
+    case.check_all()
+
+
+def give_up_a_node_that_is_back(case, rf):
+    """It returns between the plan and the run, and applications write through it again."""
+    case.create(SHARDS, rf, (1, 2, 3, 4)).fill()
+    job = pathlib.Path(case.dir, "job.json")
+    job.write_text(json.dumps({"kind": "table.rebalance", "table": case.TABLE, "remove": ["n4"], "hold_s": 0}))
+    case.node(4).die()
+    case.drover.must("plan", job, "--save")
+    case.node(4).start()
+    case.write().written_more()
+    case.drover.must("run", 2, "--yes", "--quiet")
+    case.written_more(60)
     clean_node(case)
     case.check_all()
 
@@ -560,6 +577,8 @@ def cases():
         out[f"a node killed in a rollback rf {rf}"] = lambda c, rf=rf: node_killed_in_a_rollback(c, rf)
     out["give up a dead node rf 2"] = lambda c: give_up_a_dead_node(c, 2)
     out["give up a dead node rf 3"] = lambda c: give_up_a_dead_node(c, 3)
+    out["give up a node that is back rf 2"] = lambda c: give_up_a_node_that_is_back(c, 2)
+    out["give up a node that is back rf 3"] = lambda c: give_up_a_node_that_is_back(c, 3)
     out["give up two dead nodes"] = give_up_two_dead_nodes
     out["name: a keyword, with a capital"] = lambda c: unusual_name(c, "Cluster", 1)
     out["name: long"] = lambda c: unusual_name(c, "Long" * 10, 2)

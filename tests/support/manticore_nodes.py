@@ -83,6 +83,10 @@ class Node:
     def configure(self, **settings):
         ask_peer(self.binary, {"op": "configure", **settings}, STATEMENT_S)
 
+    def lose(self, table, key):
+        """Takes a row from this copy alone, as if a transfer had missed it."""
+        ask_peer(self.binary, {"op": "lose", "table": table, "id": key}, STATEMENT_S)
+
     def changes(self, clear=False):
         """Statements that changed tables or clusters, since the last clear."""
         return ask_peer(self.binary, {"op": "log", "clear": clear}, STATEMENT_S)["log"]

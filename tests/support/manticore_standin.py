@@ -191,6 +191,10 @@ class Peer(socketserver.BaseRequestHandler):
         if m["op"] == "statement":
             s = m["statement"]
             return {"affected": node.write(s, True).affected}
+        if m["op"] == "lose":
+            with node.lock:
+                node.change_rows(m["table"], {}, [m["id"]])
+            return {}
         if m["op"] == "rows":
             return {"rows": node.local_rows(m["table"], m["where"])}
         return node.clusters.answer(m)

@@ -234,11 +234,17 @@ static struct site_name next_to_delete(const struct manticore_site *s, const str
 static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node *n,
                                       const char *cluster, struct dr_err *err)
 {
+    /* Such a member is running, although it counts as down. */
+    const bool has_unseen_member =
+        site_has_status(site_cluster(n, cluster), "primary") && site_misses_member(s, n, cluster);
     DR_TRY(site_note(s, n, "deleting", cluster, err));
     for (size_t i = 0; i < s->node_count && is_empty(s, cluster); i++) {
-        if (s->node[i].facts != NULL) {
-            DR_TRY(site_send(&s->node[i], err, .verb = DR_MC_DELETE_CLUSTER, .cluster = cluster,
-                             .at = any_peer(s, &s->node[i]), .is_only_empty = true));
+        const bool is_seen = s->node[i].facts != NULL;
+        if (is_seen || has_unseen_member) {
+            const enum dr_code rc = site_send(
+                &s->node[i], is_seen ? err : NULL, .verb = DR_MC_DELETE_CLUSTER, .cluster = cluster,
+                .at = any_peer(s, &s->node[i]), .is_only_empty = true);
+            DR_TRY(is_seen ? rc : DR_OK);
         }
     }
     DR_TRY(site_send(n, err, .verb = DR_MC_NOTE, .table = site_notes_table(s->table.text).text,

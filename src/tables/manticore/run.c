@@ -232,8 +232,7 @@ static enum dr_code open_site(struct manticore_site *s, const struct dr_catalog_
     DR_TRY(site_init(s, catalog, record, err));
     bool fits = strcmp(dr_json_get_string(record, "uuid"), c->uuid) == 0 &&
                 (c->source == NULL || site_find(s, c->source) != NULL) &&
-                ((verbs[c->verb].traits & HELD) == 0 ||
-                 strcmp(dr_json_get_string(record, "operation"), c->operation) == 0);
+                ((verbs[c->verb].traits & HELD) == 0 || site_is_held_by(s, c));
     for (size_t k = 0; k < json_array_size(c->shards); k++) {
         fits = fits && site_number_at(c->shards, k) < s->shard_count;
     }
@@ -264,9 +263,8 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
                         struct dr_err *err)
 {
     unsigned traits = verbs[c->verb].traits;
-    bool is_held = strcmp(dr_json_get_string(s->record, "operation"), c->operation) == 0;
-    DR_TRY((traits & TOLERANT) != 0 && !is_held ? look_where_possible(s, c, err)
-                                                : site_look_all(s, err));
+    DR_TRY((traits & TOLERANT) != 0 && !site_is_held_by(s, c) ? look_where_possible(s, c, err)
+                                                              : site_look_all(s, err));
     if ((traits & BUILDS) != 0) {
         bool has_source = !site_find(s, c->source)->is_down;
         if (!c->is_undo &&
@@ -282,31 +280,54 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
     return verbs[c->verb].run(s, c, err);
 }
 
-static enum dr_code open_and_run(struct manticore_site *site, const struct dr_catalog_port *catalog,
-                                 struct dr_copies_command *c, struct dr_err *err)
+static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
+                                 const struct dr_copies_command *c, struct dr_err *err)
 {
-    DR_TRY(open_site(site, catalog, c, err));
-    return run(site, c, err);
+    struct manticore_site site = {0};
+    int lock = -1;
+    if (c->verb != DR_COPIES_COMPARE) {
+        DR_TRY(site_lock(catalog, &lock, err));
+    }
+    enum dr_code rc = open_site(&site, catalog, c, err);
+    if (rc == DR_OK) {
+        rc = run(&site, c, err);
+    }
+    if (lock >= 0) {
+        (void)close(lock);
+    }
+    site_fini(&site);
+    return rc;
+}
+
+/* No step of a rollback compares the copies that it has sent back. If they differ, the shards leave
+ * their cluster, so that the next try sends them again. */
+static enum dr_code compare_sent_back(const struct dr_catalog_port *catalog,
+                                      struct dr_copies_command c, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *source = json_pack("[s]", c.source);
+    struct dr_err why = {0};
+    c.verb = DR_COPIES_COMPARE;
+    enum dr_code rc = open_and_run(catalog, &c, &why);
+    if (rc == DR_CONFLICT) {
+        c.verb = DR_COPIES_REPLICATE;
+        c.nodes = source;
+        DR_TRY(open_and_run(catalog, &c, err));
+        rc = DR_BUSY;
+    }
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
 enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
                            struct dr_err *err)
 {
     struct dr_copies_command c;
-    struct manticore_site site = {0};
     DR_AUTO(json) json_t *root = NULL;
-    int lock = -1;
     DR_TRY(dr_copies_decode(text, &root, &c, err));
     if (c.verb == DR_COPIES_ADOPT) {
         DR_TRY(dr_identity_adopt(catalog, err));
     }
-    if (c.verb != DR_COPIES_COMPARE) {
-        DR_TRY(site_lock(catalog, &lock, err));
-    }
-    enum dr_code rc = open_and_run(&site, catalog, &c, err);
-    if (lock >= 0) {
-        (void)close(lock);
-    }
-    site_fini(&site);
-    return rc;
+    DR_TRY(open_and_run(catalog, &c, err));
+    return c.verb == DR_COPIES_REPLICATE && c.is_undo && json_array_size(c.nodes) > 1
+               ? compare_sent_back(catalog, c, err)
+               : DR_OK;
 }

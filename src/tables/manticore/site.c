@@ -118,6 +118,15 @@ enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_
                                  dr_json_get_string(s->record, "uuid"), err);
 }
 
+void site_try_look(struct manticore_site *s, struct site_node *n)
+{
+    struct dr_err ignored = {0};
+    if (site_look(s, n, &ignored) != DR_OK) {
+        json_decref(n->facts);
+        n->facts = NULL;
+    }
+}
+
 enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {
@@ -198,6 +207,11 @@ struct site_name site_shard(const struct manticore_site *s, size_t shard)
 bool site_is_in_state(const struct manticore_site *s, const char *state)
 {
     return strcmp(dr_json_get_string(s->record, "state"), state) == 0;
+}
+
+bool site_is_held_by(const struct manticore_site *s, const struct dr_copies_command *c)
+{
+    return strcmp(dr_json_get_string(s->record, "operation"), c->operation) == 0;
 }
 
 bool site_has_down(const struct manticore_site *s)

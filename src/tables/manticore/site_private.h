@@ -49,7 +49,9 @@ DR_MUST enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_ou
                                struct dr_err *err);
 /* Reads a node's facts anew, which frees what was borrowed from the old ones. */
 DR_MUST enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_err *err);
-/* The same for all nodes that are not down, once they have no cluster statement running. */
+/* The same, but a failure only leaves the node without facts. */
+void site_try_look(struct manticore_site *s, struct site_node *n);
+/* Looks at all nodes that are not down, once they have no cluster statement running. */
 DR_MUST enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err);
 DR_MUST enum dr_code site_refresh(struct manticore_site *s,
                                   struct dr_err *err); /* those that have facts */
@@ -67,6 +69,7 @@ const char *site_noted(const struct manticore_site *s, const struct site_node *n
 DR_MUST enum dr_code site_note(const struct manticore_site *s, struct site_node *n, const char *key,
                                const char *value, struct dr_err *err);
 bool site_is_in_state(const struct manticore_site *s, const char *state);
+bool site_is_held_by(const struct manticore_site *s, const struct dr_copies_command *c);
 bool site_has_down(const struct manticore_site *s);
 bool site_is_serving(const struct site_node *n); /* it answered and is not down */
 bool site_has_copy(const struct manticore_site *s, const struct site_node *n, size_t shard);

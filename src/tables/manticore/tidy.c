@@ -340,13 +340,15 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
 enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command *c,
                        struct dr_err *err)
 {
-    struct site_node *gone = site_find(s, c->source);
     bool is_complete = true;
-    for (size_t i = 0; i < s->node_count; i++) {
-        is_complete = is_complete && (s->node[i].facts != NULL || s->node[i].is_down);
-    }
-    if (gone != NULL && gone->facts != NULL) {
-        DR_TRY(site_withdraw(s, gone, err));
+    for (struct site_node *n = s->node; n < s->node + s->node_count; n++) {
+        is_complete = is_complete && (n->facts != NULL || n->is_down);
+        if (n->is_down && site_is_held_by(s, c)) {
+            site_try_look(s, n); /* a rebalance only found it silent, and it may have returned */
+        }
+        if (n->is_down && n->facts != NULL) {
+            DR_TRY(site_fence(s, n, err));
+        }
     }
     DR_TRY(site_route(
         s, !is_ending(s) && strcmp(dr_json_get_string(s->record, "what"), "exec") != 0, err));
