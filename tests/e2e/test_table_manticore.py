@@ -265,7 +265,7 @@ def give_up_a_node_that_is_back(case, rf):
     job = pathlib.Path(case.dir, "job.json")
     job.write_text(json.dumps({"kind": "table.rebalance", "table": case.TABLE, "remove": ["n4"], "hold_s": 0}))
     case.node(4).die()
-    case.drover.must("plan", job, "--save")
+    case.drover.must("plan", job, "--save", says="warning: *n4*--leftovers")
     case.node(4).start()
     case.write().written_more()
     case.drover.must("run", 2, "--yes", "--quiet")
