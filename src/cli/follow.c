@@ -498,8 +498,8 @@ static void warn_if_suspended(struct dr_cli *c, int64_t op_id)
         runs.count > 0 &&
         dr_queue_policy_of_run(c->queue, runs.at->id, arena, &rows, &ignored) == DR_OK &&
         rows.count > 0 && !rows.at->is_removed && strcmp(rows.at->halt, DR_HALT_ROLLBACK) == 0) {
-        dr_cli_warn("policy %s is suspended, because it would delete the same items again; "
-                    "correct it, and then: drover policy resume %s",
+        dr_cli_warn("policy %s is suspended, in case it deletes items that you need; "
+                    "check it, and then: drover policy resume %s",
                     rows.at->name, rows.at->name);
     }
 }
