@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// All retention policies: what needs a person first, then the nights, the list and the legal holds.
+// All retention policies: what needs a person first, then the list, the nights and the legal holds.
 import {get, poll, request} from './api.js';
 import {VERBATIM, button, card, dialog, field, figure, h, render, saveBlob, table} from './dom.js';
 import {count, when, who} from './format.js';
@@ -91,8 +91,8 @@ export function policiesView({signal}) {
   return [
     h('div.heading', h('h1', 'Policies ', healthLink(signal)), h('div.buttons', button('Report', askForReport))),
     top,
-    nightCharts(undefined, signal),
     h('section.card', h('div.heading', h('h2', 'All policies'), h('div.search', search)), list),
+    nightCharts(undefined, signal),
     bottom,
   ];
 }
