@@ -602,7 +602,7 @@ static const char *find_nearest(const struct dr_jr *r, const char *key)
     return nearest;
 }
 
-static bool is_known(const struct dr_jr *r, const char *key)
+bool dr_jr_is_known(const struct dr_jr *r, const char *key)
 {
     for (unsigned i = 0; i < r->known_count; i++) {
         if (strcmp(r->known[i], key) == 0) {
@@ -632,7 +632,7 @@ enum dr_code dr_jr_finish(struct dr_jr *r)
     json_t *object = (json_t *)r->object;
     for (void *at = json_object_iter(object); at != NULL; at = json_object_iter_next(object, at)) {
         const char *key = json_object_iter_key(at);
-        if (is_known(r, key)) {
+        if (dr_jr_is_known(r, key)) {
             continue;
         }
         char shown[SHOWN_BYTES];

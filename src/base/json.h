@@ -105,6 +105,7 @@ bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_da
 /* For a key that was renamed: `old` if the object has only that, otherwise `key`. Both together are
  * a mistake. */
 const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old);
+bool dr_jr_is_known(const struct dr_jr *r, const char *key); /* it was asked for */
 /* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
 

@@ -297,7 +297,7 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
         all.list = json_array();
     } else {
         (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
-                     "SEGMENTS", "BYTES", "FRAMES", "ITEMS", "KEPT UNTIL");
+                     "SEGMENTS", "BYTES", "FRAMES", "RECORDS", "KEPT UNTIL");
     }
     DR_AUTO(json) json_t *list = all.list;
     DR_AUTO(json) json_t *uids = json_object();

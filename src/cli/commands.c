@@ -475,8 +475,10 @@ static const struct dr_command other_commands[] = {
      cleanup_options, .action = dr_cli_cleanup, .owns_briefly = true,
      .reach = {DR_WAY_SENT, DR_ROLE_OPERATE, .is_heavy = true}},
     {"archive list", "[OP]", 0, 1, "list the archives",
-     "Shows each archive's size, frames, items and expiry date.", no_options,
-     .action = dr_cli_archive_list, .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
+     "Shows each archive's size and expiry date. RECORDS includes the keys and notes that an "
+     "operation keeps for itself; drover archive show OP counts the rows.",
+     no_options, .action = dr_cli_archive_list,
+     .reach = {DR_WAY_SENT, DR_ROLE_READ, .is_heavy = true}},
     {"archive show", "OP|PATH [COLUMN=VALUE...]", 1, 1, "show the tables and rows of an archive",
      "Lists the tables with their columns and counts, and prints the first rows. PATH is an "
      "archive's folder, which needs neither a data folder nor the database "

@@ -169,7 +169,8 @@ enum dr_code dr_cli_policy_check(struct dr_cli *c, int *exit_out, struct dr_err 
 /* --- tables ----------------------------------------------------------------------------------- */
 
 /* In the zone of the policy `keys`. */
-static void add_time(struct dr_str *cell, const json_t *object, const char *key, const json_t *keys)
+static void add_time(struct dr_str *cell, const json_t *object, const char *key, const json_t *keys,
+                     bool has_zone)
 {
     char text[DR_ZONE_TIME_BYTES];
     struct dr_zone zone;
@@ -179,6 +180,7 @@ static void add_time(struct dr_str *cell, const json_t *object, const char *key,
     }
     if (dr_parse_instant(dr_json_get_string(object, key), &at)) {
         dr_str_addf(cell, "%.16s", dr_zone_time_text(&zone, at, text, sizeof text));
+        dr_str_add(cell, has_zone ? text + strlen("2026-12-25 18:00:00") : "");
     } else {
         dr_str_add(cell, "-");
     }
@@ -294,8 +296,8 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     add_count(&cell[3], json_is_false(json_object_get(plan, "estimate_known")) ? NULL : plan,
               "estimated");
     add_count(&cell[4], plan, "held");
-    add_time(&cell[5], plan, "cutoff", p);
-    add_time(&cell[6], plan, "oldest_overdue", p);
+    add_time(&cell[5], plan, "cutoff", p, true);
+    add_time(&cell[6], plan, "oldest_overdue", p, false);
     add_remark(&cell[7], "", json_is_false(json_object_get(p, "enabled")) ? "not enabled" : "");
     add_remark(&cell[7], "failed: ", dr_json_get_string(json_object_get(p, "error"), "message"));
     add_remark(&cell[7], "needs approval: ", dr_json_get_string(p, "needs_approval"));
@@ -343,7 +345,7 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
     const json_int_t overdue_s = dr_json_get_integer(p, "overdue_seconds");
     dr_str_add(&cell[0], dr_json_get_string(p, "name"));
     dr_str_add(&cell[1], dr_json_get_string(p, "state"));
-    add_time(&cell[2], run, "started_at", p);
+    add_time(&cell[2], run, "started_at", p, false);
     dr_str_add(&cell[3], json_is_object(run) ? dr_json_get_string(run, "status") : "-");
     add_count(&cell[4], run, "items");
     if (overdue_s >= INT64_C(2) * (DR_DAY_MS / 1000)) {
@@ -354,7 +356,7 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
                              : dr_json_get_flag(p, "overdue_known") ? "-"
                                                                     : "?");
     }
-    add_time(&cell[6], p, "next_run_at", p);
+    add_time(&cell[6], p, "next_run_at", p, false);
     dr_str_add(&cell[7], dr_json_get_string(p, "timezone"));
     add_remark(&cell[8], "reason: ", dr_json_get_string(p, "reason"));
     add_remark(&cell[8],
@@ -474,9 +476,9 @@ static bool fill_run(void *list, uint64_t row, struct dr_str *cell)
     const json_t *op = json_object_get(run, "operation");
     dr_str_addf(&cell[0], "%lld", dr_json_get_integer(run, "id"));
     dr_str_add(&cell[1], dr_json_get_string(run, "policy"));
-    add_time(&cell[2], run, "started_at", keys);
+    add_time(&cell[2], run, "started_at", keys, true);
     dr_str_add(&cell[3], dr_json_get_string(run, "status"));
-    add_time(&cell[4], run, "cutoff", keys);
+    add_time(&cell[4], run, "cutoff", keys, false);
     add_count(&cell[5], run, "items");
     add_count(&cell[6], run, "held");
     dr_str_addf(&cell[7], json_is_integer(op) ? "%lld" : "-", (long long)json_integer_value(op));
@@ -525,7 +527,7 @@ static void say_state(const struct dr_cli *c, const json_t *policy)
         dr_cli_say(c, "policy %s is due: a daemon runs it now, or else the next drover policy run",
                    name);
     } else {
-        add_time(&next, policy, "next_run_at", policy);
+        add_time(&next, policy, "next_run_at", policy, false);
         dr_cli_say(c, "policy %s is next due at %s %s", name, dr_str_text(&next),
                    dr_json_get_string(policy, "timezone"));
     }

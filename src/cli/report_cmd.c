@@ -12,7 +12,7 @@
 #include "engine/operation/stored.h"
 #include "engine/undo/conflicts.h"
 
-enum { ROWS_SHOWN = 60, HMS_BYTES = 40 };
+enum { ROWS_SHOWN = 60, CONFLICTS_SHOWN = 10, HMS_BYTES = 40 };
 
 enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
 {
@@ -139,7 +139,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
     const bool has_op = dr_queue_op(c->queue, op_id, &op, &err) == DR_OK;
     DR_AUTO(json) json_t *conflicts = NULL;
     if (dr_conflicts_read(c->queue, op_id, &conflicts, &err) == DR_OK && conflicts != NULL) {
-        dr_conflicts_print(op_id, conflicts, ROWS_SHOWN, &out);
+        dr_conflicts_print(op_id, conflicts, CONFLICTS_SHOWN, &out);
     } else if (!dr_certificate_print(c->queue, op_id, false, &out) &&
                dr_account_make(c->queue, op_id, &a, &err) == DR_OK && has_op &&
                adds_to_ending(a, &op)) {
@@ -151,6 +151,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
     if (has_op && op.wish != DR_WISH_ROLLBACK) {
+        dr_plan_print_scope(json_object_get(summary, "scope"), "moved to", &out);
         dr_space_print(summary, &op, "", &out);
     }
     dr_cli_write(dr_str_text(&out), stderr);

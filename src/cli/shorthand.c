@@ -2,6 +2,7 @@
 /* Replaces "last" with an operation's number, and COLUMN=VALUE with a filter. That happens once, on
  * the client, so an action or a daemon sees only the long form. Main thread. */
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/json_build.h"
@@ -44,6 +45,10 @@ static enum dr_code add_condition(json_t *filter, const char *word, struct dr_er
                        "%.*s is given twice; for several values use --filter, as in "
                        "{\"id\": {\"in\": [1, 2]}}",
                        (int)length, word);
+    }
+    if (strcasecmp(word + length, "=null") == 0) {
+        dr_cli_warn("%s means that text; for a missing value use --filter, as in {\"id\": null}",
+                    word);
     }
     return json_object_setn_new(filter, word, length, value_json(word + length + 1)) == 0
                ? DR_OK

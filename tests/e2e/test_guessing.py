@@ -16,8 +16,8 @@ import sys
 import time
 
 import paths  # noqa: F401
-from harness import (DROVER, INPUT, INTERRUPTED, KILLED, NOT_FOUND, PATIENCE_S, REFUSED, SUPPORT, USAGE, run_each,
-                     same, scratch_folder, until)
+from harness import (BLOCKED, DROVER, INPUT, INTERRUPTED, KILLED, NOT_FOUND, PATIENCE_S, REFUSED, SUPPORT, USAGE,
+                     run_each, same, scratch_folder, until)
 from ports import reserve_port
 
 ESCAPE = "\x1b["
@@ -573,6 +573,49 @@ def a_policy_says_what_it_did_and_what_it_needs(s):
     assert "drover serve" not in s.run("policy list").stderr
 
 
+def rows_that_were_put_back_and_deleted_again_are_not_overdue(s):
+    s.write_policy()
+    for undo in "restore last id=1", "rollback last":
+        s.run("policy run old")
+        s.run(undo, "-y")
+        s.run("policy resume old")
+    s.run("policy run old")
+    same({run["cause"] for run in s.json("policy runs")["runs"]}, {None})
+    same(s.json("policy list")["policies"][0]["oldest_overdue"], None)
+
+
+def a_search_that_cannot_match_says_why(s):
+    s.sql("CREATE TABLE typed (number INTEGER PRIMARY KEY) STRICT")
+    s.sql("INSERT INTO typed VALUES (1), (2)")
+    s.run("sql purge --url sqlite:app.db --table typed --where number=1 -y")
+    s.run(PURGE, "id <= 9", "-y")
+    assert "--filter" in s.run("archive find loose=NULL").stderr
+    assert "events" not in s.run("archive find number=1x", code=INPUT).stderr
+
+
+def a_setting_of_speed_is_led_to_its_place(s):
+    job = {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id < 9"}
+    for key in "rate", "lanes":
+        (s.folder / "job.json").write_text(json.dumps(job | {key: 2}))
+        assert '"tuning"' in s.run("plan job.json", code=INPUT).stderr
+
+
+def equal_misfits_give_their_reason_once(s):
+    s.run(PURGE, "id <= 90", "-y")
+    s.sql("ALTER TABLE events RENAME note TO remark")
+    said = s.run("rollback 1 -y", code=BLOCKED).stderr
+    assert said.count("--rename-column") == 2 and said.count("\n") < 25, said
+    s.run("rollback 1 -y " + re.search("--rename-column \\S+=", said)[0] + "remark")
+    same(s.rows(), 300)
+
+
+def a_move_names_its_table_and_a_family_hides_its_steps(s):
+    s.sql("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES events)")
+    assert "history" in s.run(PURGE, "id <= 9", "-y", "--dest", "sqlite:app.db", "--into", "history").stderr
+    plans = [s.run(f"{PURGE} id=20 --with-children -n {more}").stdout for more in ("", "--verbose")]
+    same([("child" in plan, "STAGE" in plan) for plan in plans], [(True, False), (True, True)])
+
+
 def a_rollback_is_timed_from_its_own_start(s):
     s.run(PURGE, "id <= 9", "-y")
     with contextlib.closing(sqlite3.connect(s.folder / "data/queue.db")) as queue, queue:
@@ -593,6 +636,9 @@ CASES = {function.__name__: function for function in (
     an_undo_says_that_it_has_suspended_the_policy, a_daemons_undo_says_that_it_has_suspended_the_policy,
     a_saved_drop_says_when_its_hold_is_over, a_run_after_a_partial_rollback_ends_with_what_it_deleted,
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
+    rows_that_were_put_back_and_deleted_again_are_not_overdue, a_search_that_cannot_match_says_why,
+    a_setting_of_speed_is_led_to_its_place, equal_misfits_give_their_reason_once,
+    a_move_names_its_table_and_a_family_hides_its_steps,
     a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,

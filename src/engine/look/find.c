@@ -16,7 +16,7 @@ struct search {
     json_t *found, *gaps;
     uint64_t limit, searched, without_archive, bytes;
     bool has_more;
-    struct dr_err misfit; /* why the first table could not be asked */
+    struct dr_err misfit; /* why a table could not be asked */
 };
 
 /* One archive. */
@@ -49,6 +49,15 @@ static void add_hit(struct search *s, const struct visit *v, const struct dr_arc
     s->bytes += dr_look_row_bytes(row, s->look->wants_cells);
 }
 
+static bool has_columns(const struct dr_sql_shape *shape, const json_t *filter)
+{
+    size_t count = 0;
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        count += json_object_get(filter, shape->column[i].name) != NULL;
+    }
+    return count > 0 && count == json_object_size(filter);
+}
+
 static enum dr_code search_table(struct search *s, struct visit *v,
                                  const struct dr_archived_table *table, struct dr_err *err)
 {
@@ -58,6 +67,9 @@ static enum dr_code search_table(struct search *s, struct visit *v,
     enum dr_code rc = dr_rows_select(v->rows, &query, err);
     if (rc == DR_INPUT) { /* another archive may know the table with other columns */
         v->misfit = v->misfit.code == DR_OK ? *err : v->misfit;
+        if (s->misfit.code == DR_OK || has_columns(&table->shape, s->filter)) {
+            s->misfit = *err; /* such a table is the one that was meant */
+        }
         dr_err_clear(err);
         return DR_OK;
     }
@@ -136,7 +148,6 @@ static enum dr_code search_archive(struct search *s, struct visit *v,
         rc = DR_OK;
     }
     s->searched += v->is_searched;
-    s->misfit = s->misfit.code == DR_OK ? v->misfit : s->misfit;
     dr_rows_close(v->rows);
     json_decref(v->about);
     return rc;

@@ -171,7 +171,8 @@ void dr_show_incomplete(const struct dr_op *op, struct dr_str *out)
     }
     dr_str_addf(out, "not everything is back; drover report %lld lists the rest. ", id);
     if (op->items_misfit > 0) {
-        dr_str_add(out, "Misfits stay in the archive until their cause is removed. ");
+        dr_str_add(out, "Misfits stay in the archive until you remove their cause, or add the "
+                        "option that it names. ");
     }
     if (op->items_damaged > 0) {
         dr_str_addf(out, "Copy the files that drover archive verify %lld names from a backup. ",

@@ -60,6 +60,7 @@ struct dr_plan {
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
+    bool is_told_by_scope; /* and by `about`, so the brief form needs no parts */
     /* Details that are too large to keep: printed before the steps (`rows_max` 0: all), and added
      * to the summary. The second fails for text that is not UTF-8. */
     void (*print_details)(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);

@@ -45,13 +45,14 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
     const char *items = r->kind->say.items;
     dr_str_addf(out, "%s ", r->kind->say.verb);
     plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
-    if (p->total > 0) {
+    if (p->total > 0 && p->part_count > 0) {
         dr_str_addf(out, " of %s%s", plan_about_total(p),
                     dr_human_count(p->total, text, sizeof text));
     }
     items = strcmp(items, "items") == 0 ? nouns->items : items;
-    dr_str_addf(out, " %.*s in ",
-                (int)strlen(items) - ((p->total > 0 ? p->total : p->estimated) == 1), items);
+    dr_str_addf(out, " %.*s %s ",
+                (int)strlen(items) - ((p->total > 0 ? p->total : p->estimated) == 1), items,
+                p->part_count > 0 ? "in" : "starting from");
     if (p->part_count == 1) {
         dr_str_addf(out, "%s ", nouns->collection);
     }
@@ -115,7 +116,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 bool dr_plan_has_brief(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    if (r->erasure != NULL) { /* its details are the places */
+    if (r->erasure != NULL || p->is_told_by_scope) { /* an erasure's details are its places */
         return p->step_count > 0;
     }
     return p->part_count > 0 && p->step_count > 0 && !p->is_atomic && !r->has_hold &&
@@ -142,7 +143,7 @@ void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str
         dr_str_addc(out, '\n');
     } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
-    } else if (p->part[0]->warning != NULL) {
+    } else if (p->part_count == 1 && p->part[0]->warning != NULL) {
         plan_print_line(out, "warning: ", p->part[0]->warning);
     }
     add_time(p, out);

@@ -8,20 +8,24 @@
 
 enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
 
-/* Options are written so that they can be pasted into a shell. */
+/* Options are written so that they can be pasted into a shell. `value` may be NULL. */
 static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-=";
     const char *column = dr_json_get_string(d, "column");
-    DR_AUTO(str) struct dr_str name = {0};
-    dr_str_addf(&name, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
+    DR_AUTO(str) struct dr_str word = {0};
+    dr_str_addf(&word, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
                 column);
-    const char *quote = strspn(dr_str_text(&name), plain) == name.len ? "" : "'";
+    if (value != NULL) {
+        dr_str_addf(&word, "=%s", value);
+    }
+    const char *quote = strspn(dr_str_text(&word), plain) == word.len ? "" : "'";
     dr_str_addf(line, "%s %s", option, quote);
-    for (const char *c = dr_str_text(&name); *c != '\0'; c++) {
+    for (const char *c = dr_str_text(&word); *c != '\0'; c++) {
         dr_str_addf(line, "%.1s%s", c, *c == '\'' ? "\\''" : "");
     }
-    dr_str_addf(line, "%s%s", quote, value);
+    dr_str_add(line, quote);
 }
 
 static void describe_column(const json_t *d, const char *kind, bool is_settled, struct dr_str *line)
@@ -32,7 +36,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
     } else if (strcmp(kind, "column_retyped") == 0) {
         dr_str_addf(line, "was %s and is %s now; a value that a plain ALTER TABLE changes needs ",
                     dr_json_get_string(d, "from"), dr_json_get_string(d, "to"));
-        add_option(line, d, "--convert-column", "");
+        add_option(line, d, "--convert-column", NULL);
     } else if (strcmp(kind, "column_added") == 0 && json_is_string(json_object_get(d, "from"))) {
         const char *quote = strcmp(dr_json_get_string(d, "from"), "NULL") == 0 ? "" : "'";
         dr_str_addf(line, "is new, and gets %s%s%s like the rows that were there when it was added",
@@ -41,7 +45,7 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
         dr_str_add(line, "is new, and gets its value from its default, a trigger or --fill-column");
     } else if (strcmp(kind, "column_added") == 0) {
         dr_str_add(line, "is new and has no default; the rows need ");
-        add_option(line, d, "--fill-column", "=VALUE");
+        add_option(line, d, "--fill-column", "VALUE");
     } else if (is_settled) {
         dr_str_add(line, "is left out");
     } else {
@@ -52,9 +56,9 @@ static void describe_column(const json_t *d, const char *kind, bool is_settled, 
                     : to[0] != '\0' ? "was renamed to "
                                     : "is gone",
                     to);
-        add_option(line, d, "--drop-column", "");
+        add_option(line, d, "--rename-column", is_replaced || to[0] == '\0' ? "NEW" : to);
         dr_str_add(line, " or ");
-        add_option(line, d, "--rename-column", "=NEW");
+        add_option(line, d, "--drop-column", NULL);
     }
 }
 
@@ -64,7 +68,7 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
     dr_str_addf(line, "%s: ", dr_json_get_string(d, "table"));
     if (strcmp(kind, "table_missing") == 0) {
         dr_str_add(line, "is gone; create it again, or give ");
-        add_option(line, d, "--rename-table", "=NEW");
+        add_option(line, d, "--rename-table", "NEW");
     } else if (strcmp(kind, "table_renamed") == 0) {
         dr_str_addf(line, "goes into %s", dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "trigger_effects") == 0) {

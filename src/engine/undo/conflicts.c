@@ -284,7 +284,10 @@ static bool fill_row(void *lines, uint64_t row, struct dr_str *cell)
         dr_str_addf(&cell[1], "(%lld items)", (long long)items);
     }
     dr_str_add(&cell[2], dr_json_get_text_or(line, "fate", "conflict"));
-    dr_str_add(&cell[3], dr_json_get_text_or(line, "reason", ""));
+    const char *reason = dr_json_get_string(line, "reason");
+    const bool is_repeated =
+        row > 0 && dr_json_has_text(json_array_get(lines, row - 1), "reason", reason);
+    dr_str_add(&cell[3], is_repeated ? "the same" : reason);
     return true;
 }
 
