@@ -7,7 +7,7 @@ from functools import partial
 
 from table_manticore_lib import TROUBLE
 from table_lib import names
-from harness import DONE, REFUSED, ROLLED_BACK, must
+from harness import BLOCKED, DONE, REFUSED, ROLLED_BACK, must
 
 NO_LOCK = ("--fence-ms", 10)
 LOOKS = 40  # questions to a node that show that drover is waiting there
@@ -194,18 +194,24 @@ def lagging_new_member(case):
     case.check_all()
 
 
-def copy_sent_back_without_a_row(case):
-    """A rollback compares what it sends, as the move did, and sends it again."""
+def copy_sent_back_without_a_row(case, loser):
+    """A rollback compares what it sends, as the move did. A retry sends it again, and loses no row of either copy."""
     case.create(1, 2, (1, 2)).fill(5)
     run = case.drover.start(*case.rebalance_args(add=(3,), remove=(2,), hold="1h"))
     case.until_held(2)
     case.node(3).hook("hold:1:^DROP TABLE IF EXISTS system.users_s0")
     back = case.drover.start("rollback", 2, "--yes", "--quiet")
     case.until(case.node(3).is_hook_met)
-    case.node(2).lose("system.users_s0", 3)
+    case.node(loser).lose("system.users_s0", 3)
     case.node(3).hook()
-    must_finish(case, back)
-    must_finish(case, run, ROLLED_BACK)
+    must_finish(case, back, BLOCKED)
+    case.drover.finish(run)
+    case.drover.must("quarantine", "retry", 2)
+    case.drover.must("rollback", 2, "--yes", "--quiet")
+    if loser == 1:
+        [aside] = [table for table in case.node(1).tables(True) if "_aside_" in table]
+        must(case.node(1).rows(aside) == {3: case.base.pop(3)}, "the other copy's row is lost")
+        case.node(1).ask(f"DROP TABLE {aside}")
     case.check_all()
 
 
@@ -229,7 +235,8 @@ STANDIN_ONLY = {
     "drover killed while read-only": partial(stopped_while_read_only, is_killed=True),
     "a node killed while read-only": partial(stopped_while_read_only, is_killed=False),
     "ports of additional clusters": ports_of_additional_clusters,
-    "a copy sent back without a row": copy_sent_back_without_a_row,
+    "a copy sent back without a row": partial(copy_sent_back_without_a_row, loser=2),
+    "a copy sent back with one more row": partial(copy_sent_back_without_a_row, loser=1),
     "late writes": late_writes,
     "a slow write before a join": slow_write_before_a_join,
     "a lagging new member": lagging_new_member,

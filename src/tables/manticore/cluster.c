@@ -234,7 +234,7 @@ static struct site_name next_to_delete(const struct manticore_site *s, const str
 static enum dr_code delete_everywhere(struct manticore_site *s, struct site_node *n,
                                       const char *cluster, struct dr_err *err)
 {
-    /* Such a member is running, although it counts as down. */
+    /* Such a member may be running, although it counts as down. */
     const bool has_unseen_member =
         site_has_status(site_cluster(n, cluster), "primary") && site_misses_member(s, n, cluster);
     DR_TRY(site_note(s, n, "deleting", cluster, err));

@@ -52,8 +52,10 @@ enum dr_code site_fence_table(const struct dr_catalog_port *catalog, const json_
     }
     if (rc == DR_OK && site_wrapper(&s, n) != NULL) {
         for (size_t i = 0; i < s.node_count; i++) {
-            if (!s.node[i].is_down) {
-                site_try_look(&s, &s.node[i]); /* a silent node only causes more notes */
+            struct dr_err ignored = {0}; /* a silent node only causes more notes */
+            if (!s.node[i].is_down && site_look(&s, &s.node[i], &ignored) != DR_OK) {
+                json_decref(s.node[i].facts);
+                s.node[i].facts = NULL;
             }
         }
         rc = site_fence(&s, n, err);

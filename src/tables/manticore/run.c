@@ -88,6 +88,22 @@ static enum dr_code compare(struct manticore_site *s, const struct dr_copies_com
     return DR_OK;
 }
 
+/* Keeps the rows that differ on the other nodes, and takes the shards out of their cluster. */
+static enum dr_code reject_copies(struct manticore_site *s, const struct dr_copies_command *c,
+                                  struct dr_err *err)
+{
+    const struct site_set nodes = serving(s, c->nodes);
+    struct site_node *source = site_find(s, c->source);
+    for (size_t k = 0; k < json_array_size(c->shards); k++) {
+        for (uint32_t i = 0; i < nodes.count; i++) {
+            if (nodes.node[i] != source) {
+                DR_TRY(site_set_aside(s, source, nodes.node[i], site_number_at(c->shards, k), err));
+            }
+        }
+    }
+    return site_replicate(s, c->shards, source, &(struct site_set){1, {source}}, 0, err);
+}
+
 /* --- assign --- */
 
 static enum dr_code switch_to(struct manticore_site *s, const struct dr_copies_command *c,
@@ -260,7 +276,7 @@ static enum dr_code look_where_possible(struct manticore_site *s, const struct d
 }
 
 static enum dr_code run(struct manticore_site *s, const struct dr_copies_command *c,
-                        struct dr_err *err)
+                        site_command_fn *work, struct dr_err *err)
 {
     unsigned traits = verbs[c->verb].traits;
     DR_TRY((traits & TOLERANT) != 0 && !site_is_held_by(s, c) ? look_where_possible(s, c, err)
@@ -277,20 +293,21 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
             return DR_OK;
         }
     }
-    return verbs[c->verb].run(s, c, err);
+    return work(s, c, err);
 }
 
 static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
-                                 const struct dr_copies_command *c, struct dr_err *err)
+                                 const struct dr_copies_command *c, site_command_fn *work,
+                                 struct dr_err *err)
 {
     struct manticore_site site = {0};
     int lock = -1;
-    if (c->verb != DR_COPIES_COMPARE) {
+    if (work != compare) {
         DR_TRY(site_lock(catalog, &lock, err));
     }
     enum dr_code rc = open_site(&site, catalog, c, err);
     if (rc == DR_OK) {
-        rc = run(&site, c, err);
+        rc = run(&site, c, work, err);
     }
     if (lock >= 0) {
         (void)close(lock);
@@ -299,22 +316,18 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
     return rc;
 }
 
-/* No step of a rollback compares the copies that it has sent back. If they differ, the shards leave
- * their cluster, so that the next try sends them again. */
+/* A difference blocks the rollback, and a retry sends the copies again. Copies that are too busy to
+ * be compared pass, because the rollback is the way out of a move that has stalled on them. */
 static enum dr_code compare_sent_back(const struct dr_catalog_port *catalog,
-                                      struct dr_copies_command c, struct dr_err *err)
+                                      const struct dr_copies_command *c, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *source = json_pack("[s]", c.source);
     struct dr_err why = {0};
-    c.verb = DR_COPIES_COMPARE;
-    enum dr_code rc = open_and_run(catalog, &c, &why);
+    const enum dr_code rc = open_and_run(catalog, c, compare, &why);
     if (rc == DR_CONFLICT) {
-        c.verb = DR_COPIES_REPLICATE;
-        c.nodes = source;
-        DR_TRY(open_and_run(catalog, &c, err));
-        rc = DR_BUSY;
+        DR_TRY(open_and_run(catalog, c, reject_copies, err));
+        return dr_fail(err, rc, "%s; a retry sends them again from %s", why.msg, c->source);
     }
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK || rc == DR_BUSY ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }
 
 enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
@@ -326,8 +339,8 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
     if (c.verb == DR_COPIES_ADOPT) {
         DR_TRY(dr_identity_adopt(catalog, err));
     }
-    DR_TRY(open_and_run(catalog, &c, err));
+    DR_TRY(open_and_run(catalog, &c, verbs[c.verb].run, err));
     return c.verb == DR_COPIES_REPLICATE && c.is_undo && json_array_size(c.nodes) > 1
-               ? compare_sent_back(catalog, c, err)
+               ? compare_sent_back(catalog, &c, err)
                : DR_OK;
 }

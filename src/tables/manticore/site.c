@@ -118,15 +118,6 @@ enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_
                                  dr_json_get_string(s->record, "uuid"), err);
 }
 
-void site_try_look(struct manticore_site *s, struct site_node *n)
-{
-    struct dr_err ignored = {0};
-    if (site_look(s, n, &ignored) != DR_OK) {
-        json_decref(n->facts);
-        n->facts = NULL;
-    }
-}
-
 enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err)
 {
     for (size_t i = 0; i < s->node_count; i++) {

@@ -49,9 +49,7 @@ DR_MUST enum dr_code site_lock(const struct dr_catalog_port *catalog, int *fd_ou
                                struct dr_err *err);
 /* Reads a node's facts anew, which frees what was borrowed from the old ones. */
 DR_MUST enum dr_code site_look(struct manticore_site *s, struct site_node *n, struct dr_err *err);
-/* The same, but a failure only leaves the node without facts. */
-void site_try_look(struct manticore_site *s, struct site_node *n);
-/* Looks at all nodes that are not down, once they have no cluster statement running. */
+/* The same for all nodes that are not down, once they have no cluster statement running. */
 DR_MUST enum dr_code site_look_all(struct manticore_site *s, struct dr_err *err);
 DR_MUST enum dr_code site_refresh(struct manticore_site *s,
                                   struct dr_err *err); /* those that have facts */
@@ -187,6 +185,9 @@ typedef enum dr_code site_command_fn(struct manticore_site *s, const struct dr_c
                                      struct dr_err *err);
 site_command_fn site_claim, site_drop, site_tidy, site_notice, site_down, site_up, site_evict,
     site_alter;
+/* Saves on `keeper` the rows that differ on `n`. */
+DR_MUST enum dr_code site_set_aside(const struct manticore_site *s, struct site_node *keeper,
+                                    const struct site_node *n, size_t shard, struct dr_err *err);
 /* Drops the node's copy, unless it is a holder's or no holder answers with one. */
 DR_MUST enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size_t shard,
                                      struct dr_err *err);

@@ -143,6 +143,14 @@ static enum dr_code note_everywhere(struct manticore_site *s, const char *key, c
     return DR_OK;
 }
 
+enum dr_code site_set_aside(const struct manticore_site *s, struct site_node *keeper,
+                            const struct site_node *n, size_t shard, struct dr_err *err)
+{
+    return site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
+                     .node = dr_json_get_string(n->facts, "sql"),
+                     .aside = site_aside(s, shard).text);
+}
+
 static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_node *keeper,
                                        struct site_node *n, size_t shard, struct dr_err *err)
 {
@@ -154,9 +162,7 @@ static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_nod
     if (!is_in_doubt) {
         return DR_OK;
     }
-    DR_TRY(site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
-                     .node = dr_json_get_string(n->facts, "sql"),
-                     .aside = site_aside(s, shard).text));
+    DR_TRY(site_set_aside(s, keeper, n, shard, err));
     DR_TRY(site_note(s, n, site_stray_key(shard).text, "", err));
     return note_everywhere(s, key.text, "", err);
 }
@@ -336,19 +342,34 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
     return DR_OK;
 }
 
+/* A node that was silent in the plan of a rebalance may have returned. If it fails, it counts as
+ * dead, so that the survivors never wait for it. */
+static void fence_if_back(struct manticore_site *s, struct site_node *n)
+{
+    struct dr_err why = {0};
+    if (site_look(s, n, &why) == DR_OK && site_fence(s, n, &why) == DR_OK) {
+        const enum dr_code ignored =
+            site_send(n, &why, .verb = DR_MC_WAIT_UNUSED, .table = s->table.text);
+        (void)ignored;
+    }
+    json_decref(n->facts);
+    n->facts = NULL;
+}
+
 /* Other nodes may be dead as well. Their turn comes with their own `table node down`. */
 enum dr_code site_down(struct manticore_site *s, const struct dr_copies_command *c,
                        struct dr_err *err)
 {
+    struct site_node *gone = site_find(s, c->source);
     bool is_complete = true;
     for (struct site_node *n = s->node; n < s->node + s->node_count; n++) {
         is_complete = is_complete && (n->facts != NULL || n->is_down);
         if (n->is_down && site_is_held_by(s, c)) {
-            site_try_look(s, n); /* a rebalance only found it silent, and it may have returned */
+            fence_if_back(s, n);
         }
-        if (n->is_down && n->facts != NULL) {
-            DR_TRY(site_fence(s, n, err));
-        }
+    }
+    if (gone != NULL && gone->facts != NULL) {
+        DR_TRY(site_withdraw(s, gone, err));
     }
     DR_TRY(site_route(
         s, !is_ending(s) && strcmp(dr_json_get_string(s->record, "what"), "exec") != 0, err));
