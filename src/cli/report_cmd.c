@@ -151,7 +151,9 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         dr_plan_print_scope(json_object_get(summary, "scope"), "note", &out);
     }
     if (has_op && op.wish != DR_WISH_ROLLBACK) {
-        dr_plan_print_scope(json_object_get(summary, "scope"), "moved to", &out);
+        if (op.items_done > 0) {
+            dr_plan_print_scope(json_object_get(summary, "scope"), "moved to", &out);
+        }
         dr_space_print(summary, &op, "", &out);
     }
     dr_cli_write(dr_str_text(&out), stderr);

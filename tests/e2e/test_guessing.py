@@ -85,11 +85,11 @@ class Site:
     def hold(self, where):
         self.run(f"legal-hold add h --url sqlite:{self.folder}/app.db --table events --note case --where", where)
 
-    def write_policy(self):
+    def write_policy(self, **more):
         self.sql("ALTER TABLE events ADD at TIMESTAMP DEFAULT '2001-01-01 00:00:00'")
         (self.folder / "policies.yaml").write_text(json.dumps({"policies": {"old": {
             "store": f"sqlite:{self.folder}/app.db", "table": "events", "older_than": {"column": "at", "age": "1d"},
-            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "@yearly"}}}))
+            "allow_scan": True, "max_items": 1000, "where": "id <= 20", "schedule": "@yearly", **more}}}))
         self.env["DROVER_POLICIES"] = f"{self.folder}/policies.yaml"
 
     def interrupt(self):
@@ -584,19 +584,27 @@ def rows_that_were_put_back_and_deleted_again_are_not_overdue(s):
     same(s.json("policy list")["policies"][0]["oldest_overdue"], None)
 
 
+def a_policys_times_have_their_zone(s):
+    s.write_policy(timezone="Asia/Tokyo")
+    assert "Asia/Tokyo" in s.run("policy plan").stdout
+    s.run("policy run old")
+    assert "Asia/Tokyo" in s.run("policy runs").stdout
+
+
 def a_search_that_cannot_match_says_why(s):
     s.sql("CREATE TABLE typed (number INTEGER PRIMARY KEY) STRICT")
     s.sql("INSERT INTO typed VALUES (1), (2)")
     s.run("sql purge --url sqlite:app.db --table typed --where number=1 -y")
     s.run(PURGE, "id <= 9", "-y")
     assert "--filter" in s.run("archive find loose=NULL").stderr
-    assert "events" not in s.run("archive find number=1x", code=INPUT).stderr
+    said = s.run("archive find number=1x", code=INPUT).stderr
+    same(said, s.run("archive find number=1x --table typed", code=INPUT).stderr)
 
 
 def a_setting_of_speed_is_led_to_its_place(s):
     job = {"kind": "sql.purge", "store": "sqlite:app.db", "table": "events", "where": "id < 9"}
     for key in "rate", "lanes":
-        (s.folder / "job.json").write_text(json.dumps(job | {key: 2}))
+        (s.folder / "job.json").write_text(json.dumps(job | {key: 9999}))
         assert '"tuning"' in s.run("plan job.json", code=INPUT).stderr
 
 
@@ -638,7 +646,7 @@ CASES = {function.__name__: function for function in (
     a_table_can_be_kept_without_deleting_children, a_held_drop_is_not_called_permanent,
     rows_that_were_put_back_and_deleted_again_are_not_overdue, a_search_that_cannot_match_says_why,
     a_setting_of_speed_is_led_to_its_place, equal_misfits_give_their_reason_once,
-    a_move_names_its_table_and_a_family_hides_its_steps,
+    a_move_names_its_table_and_a_family_hides_its_steps, a_policys_times_have_their_zone,
     a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,

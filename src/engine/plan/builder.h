@@ -48,19 +48,19 @@ struct dr_plan {
     const struct dr_request *request;
     const struct dr_survey *survey;
     json_t *extra; /* the survey's `extra`, parsed; NULL when it has none */
-    uint32_t can;  /* DR_CAN_* of the store */
     const char *target;
+    uint32_t can; /* DR_CAN_* of the store */
 
     /* Set by the kind, all optional. */
     bool is_upper_bound; /* estimates mean "at most": nothing can be counted beforehand */
     bool is_shared;      /* estimates of steps mean "about": only their sum was counted */
     bool is_atomic; /* a failing step rolls everything back, by commands and without an archive */
     bool is_incomplete;    /* a dry run has found items that would not come back */
+    bool is_told_by_scope; /* and by `about`, so the brief form needs no parts */
     uint32_t give_up_s;    /* how long a step may fail; 0: for ever */
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */
-    bool is_told_by_scope; /* and by `about`, so the brief form needs no parts */
     /* Details that are too large to keep: printed before the steps (`rows_max` 0: all), and added
      * to the summary. The second fails for text that is not UTF-8. */
     void (*print_details)(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out);

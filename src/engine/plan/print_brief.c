@@ -52,7 +52,7 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
     items = strcmp(items, "items") == 0 ? nouns->items : items;
     dr_str_addf(out, " %.*s %s ",
                 (int)strlen(items) - ((p->total > 0 ? p->total : p->estimated) == 1), items,
-                p->part_count > 0 ? "in" : "starting from");
+                p->part_count > 0 ? "in" : "for");
     if (p->part_count == 1) {
         dr_str_addf(out, "%s ", nouns->collection);
     }
@@ -146,7 +146,11 @@ void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str
     } else if (p->part_count == 1 && p->part[0]->warning != NULL) {
         plan_print_line(out, "warning: ", p->part[0]->warning);
     }
-    add_time(p, out);
+    if (p->is_told_by_scope) { /* no part tells what has to be read */
+        dr_str_addc(out, '\n');
+    } else {
+        add_time(p, out);
+    }
     add_undo(p, out);
     dr_str_add(out, "--verbose shows the strategy and the steps\n");
 }

@@ -221,24 +221,6 @@ static void read_kind(struct dr_jr *jr, struct dr_request *r)
                      show_text(name, shown, sizeof shown), dr_kinds_names());
 }
 
-static enum dr_code refuse_loose_tuning(const struct dr_jr *jr, struct dr_tuning tuning,
-                                        struct dr_err *err)
-{
-    const char *key;
-    json_t *value;
-    DR_TRY(jr->rc);
-    json_object_foreach((json_t *)jr->object, key, value)
-    {
-        DR_AUTO(json)
-        json_t *alone = dr_jr_is_known(jr, key) ? NULL : json_pack("{s:O}", key, value);
-        if (alone != NULL && dr_tuning_parse(alone, "", &tuning, &(struct dr_err){0}) == DR_OK) {
-            return dr_fail(err, DR_INPUT, "%s: unknown key \"%s\" (it belongs under \"tuning\")",
-                           jr->path, key);
-        }
-    }
-    return DR_OK;
-}
-
 static enum dr_code fill_request(const json_t *job, const char *name, struct dr_request *r,
                                  struct dr_err *err)
 {
@@ -259,7 +241,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
             "MongoDB collections (docs/guides/masking.md)",
             name, r->kind_name);
     }
-    DR_TRY(refuse_loose_tuning(&jr, r->tuning, err));
+    DR_TRY(dr_tuning_refuse_loose(&jr, err));
     DR_TRY(dr_jr_finish(&jr));
     if (r->json == NULL) {
         r->json = json_deep_copy(job);

@@ -109,16 +109,38 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
     t->priority = (int32_t)priority;
 }
 
+static void read_keys(struct dr_jr *jr, struct dr_tuning *t)
+{
+    read_numbers(jr, t);
+    (void)dr_jr_bool(jr, "throttle_rollback", false, &t->throttle_rollback);
+    read_quiet(jr, t);
+    read_timezone(jr, t);
+}
+
+enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *empty = json_object();
+    struct dr_jr jr;
+    DR_TRY(job->rc);
+    dr_jr_init(&jr, empty, "", err);
+    read_keys(&jr, &(struct dr_tuning){0});
+    for (unsigned i = 0; i < jr.known_count; i++) {
+        if (json_object_get(job->object, jr.known[i]) != NULL &&
+            !dr_jr_is_known(job, jr.known[i])) {
+            return dr_fail(err, DR_INPUT, "%s: unknown key \"%s\" (it belongs under \"tuning\")",
+                           job->path, jr.known[i]);
+        }
+    }
+    return DR_OK;
+}
+
 enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning *t,
                              struct dr_err *err)
 {
     struct dr_tuning changed = *t; /* all or nothing */
     struct dr_jr jr;
     dr_jr_init(&jr, j, path, err);
-    read_numbers(&jr, &changed);
-    (void)dr_jr_bool(&jr, "throttle_rollback", false, &changed.throttle_rollback);
-    read_quiet(&jr, &changed);
-    read_timezone(&jr, &changed);
+    read_keys(&jr, &changed);
     DR_TRY(dr_jr_finish(&jr));
     if (changed.batch_items_min > changed.batch_items_max) {
         return dr_fail(err, DR_INPUT,

@@ -51,6 +51,8 @@ void dr_tuning_default(struct dr_tuning *t);
  * values are DR_INPUT with the path. `path` is shown in messages ("job.tuning"). */
 DR_MUST enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning *t,
                                      struct dr_err *err);
+/* DR_INPUT if a job that has been read has a key of the tuning among its own. */
+DR_MUST enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err);
 json_t *dr_tuning_to_json(const struct dr_tuning *t);
 /* Is `now` inside a quiet window? Then *over_out is when the (union of) window(s) ends. */
 bool dr_tuning_is_quiet(const struct dr_tuning *t, dr_wall_ms now, dr_wall_ms *over_out);
