@@ -232,7 +232,8 @@ enum dr_code dr_store_command_unsupported(const struct dr_store_command *c, cons
 enum dr_code dr_store_hold_until(dr_wall_ms until, dr_wall_ms now, struct dr_err *err)
 {
     char date[DATE_BYTES];
-    return now >= until ? DR_OK
-                        : dr_fail(err, DR_BRAKED, "held until %s; a rollback puts the table back",
-                                  dr_wall_text(until, date, sizeof date));
+    return now >= until
+               ? DR_OK
+               : dr_fail(err, DR_BRAKED, "held until %s; drover rollback puts the table back",
+                         dr_wall_text(until, date, sizeof date));
 }
