@@ -67,6 +67,9 @@ json_t *dr_manticore_encode(const struct dr_manticore_command *c)
             if (c->is_only_empty) {
                 (void)json_object_set_new(j, "only_empty", json_true());
             }
+            if (c->is_only_settled) {
+                (void)json_object_set_new(j, "only_settled", json_true());
+            }
             return j;
         }
     }
@@ -143,6 +146,7 @@ enum dr_code dr_manticore_decode(const json_t *j, struct dr_arena *a,
     out->value = read_text(&r, a, "value", (needs & NOTE) != 0, NULL);
     (void)dr_jr_u64(&r, "size", (needs & SIZE) != 0, 1, MEMBERS_MAX, &out->size);
     (void)dr_jr_bool(&r, "only_empty", false, &out->is_only_empty);
+    (void)dr_jr_bool(&r, "only_settled", false, &out->is_only_settled);
     return dr_jr_finish(&r);
 }
 

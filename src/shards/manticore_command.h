@@ -54,6 +54,7 @@ struct dr_manticore_command {
     const char *aside;       /* the table that keeps the rows that differ */
     const char *key, *value; /* of a note */
     bool is_only_empty;
+    bool is_only_settled; /* a comparison leaves out the rows that keep changing */
 };
 
 /* NULL if a text is not UTF-8. */

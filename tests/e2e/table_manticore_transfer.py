@@ -215,6 +215,53 @@ def copy_sent_back_without_a_row(case, loser):
     case.check_all()
 
 
+def send_only_copies_back(case, shards):
+    """The old copies leave the cluster during the hold, as in a recovery. Returns the rollback before it compares."""
+    case.create(shards, 1, (1,)).fill(5)
+    old, new = case.nodes.all[:2]
+    run = case.drover.start(*case.rebalance_args(add=(2,), remove=(1,), hold="1h"))
+    case.until_held(2)
+    run.kill()
+    case.drover.finish(run)
+    for name, cluster in new.clusters().items():
+        for shard in cluster["tables"]:
+            new.ask(f"ALTER CLUSTER {name} DROP {shard}")
+    old.hook("hold:1:^SELECT \\* FROM system.users_s0 ORDER")
+    back = case.drover.start("rollback", 2, "--yes", "--quiet")
+    case.until(lambda: back.poll() is not None or old.is_hook_met())
+    return back
+
+
+def only_copies_sent_back_under_writes(case):
+    back = send_only_copies_back(case, 3)
+    case.write().written_more()
+    case.node(1).hook()
+    must_finish(case, back)
+    case.check_all()
+
+
+def only_copy_sent_back_without_a_row(case, trouble=None):
+    """Neither a kill nor a lagging node spares the copy its comparison."""
+    back, old = send_only_copies_back(case, 1), case.node(1)
+    old.lose("system.users_s0", 3)
+    if trouble == "kill":
+        back.kill()
+        case.drover.finish(back)
+        back = case.drover.start("rollback", 2, "--yes", "--quiet")
+    if trouble == "lag":
+        old.configure(is_applier_stuck=True)
+        case.node(2).ask(f"INSERT INTO {case.TABLE} (id, v) VALUES (77, 'late')")
+        case.base[77] = "late"
+        old.hook()
+        case.until(lambda: back.poll() is not None or is_waiting_for_writes(case))
+        old.configure()
+    old.hook()
+    must_finish(case, back, BLOCKED)
+    case.drover.must("quarantine", "retry", 2)
+    case.drover.must("rollback", 2, "--yes", "--quiet")
+    case.check_all()
+
+
 def drop_with_a_lagging_holder(case):
     """It still lists the shard that the other holder has detached, also for the next try."""
     case.create(1, 2, (1, 2)).fill(5)
@@ -237,6 +284,10 @@ STANDIN_ONLY = {
     "ports of additional clusters": ports_of_additional_clusters,
     "a copy sent back without a row": partial(copy_sent_back_without_a_row, loser=2),
     "a copy sent back with one more row": partial(copy_sent_back_without_a_row, loser=1),
+    "the only copy sent back without a row": only_copy_sent_back_without_a_row,
+    "the only copy sent back before a kill": partial(only_copy_sent_back_without_a_row, trouble="kill"),
+    "the only copy sent back with a lag": partial(only_copy_sent_back_without_a_row, trouble="lag"),
+    "only copies sent back under writes": only_copies_sent_back_under_writes,
     "late writes": late_writes,
     "a slow write before a join": slow_write_before_a_join,
     "a lagging new member": lagging_new_member,

@@ -57,6 +57,7 @@ struct compare {
     size_t room;
     dr_mono_ms applied_until; /* both nodes have the writes that were committed before this */
     uint64_t rows[2];
+    bool is_only_settled;
     manticore_differs_fn differs;
     void *arg;
 };
@@ -265,7 +266,8 @@ static enum dr_code settle_doubts(struct compare *c, struct dr_err *err)
     for (;;) {
         dr_mono_ms oldest = 0;
         DR_TRY(review_doubts(c, &oldest, err));
-        if (c->doubts == 0) {
+        if (c->doubts == 0 || (is_last && c->is_only_settled)) {
+            c->doubts = 0;
             return DR_OK;
         }
         if (is_last) {
@@ -328,8 +330,12 @@ static enum dr_code compare_counts(struct compare *work, struct dr_err *err)
 enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_manticore_command *c,
                                   struct dr_arena *a, struct dr_err *err)
 {
-    struct compare work = {
-        .store = {s, NULL}, .table = c->table, .arena = a, .differs = add_doubt, .arg = &work};
+    struct compare work = {.store = {s, NULL},
+                           .table = c->table,
+                           .arena = a,
+                           .is_only_settled = c->is_only_settled,
+                           .differs = add_doubt,
+                           .arg = &work};
     DR_TRY(manticore_open_other(s, c->node, &work.store[1], err));
     enum dr_code rc = compare_counts(&work, err);
     manticore_close(work.store[1]);

@@ -71,6 +71,7 @@ static enum dr_code withdraw(struct manticore_site *s, const struct dr_copies_co
     return DR_OK;
 }
 
+/* A rollback is the way out of a move that has stalled on rows that change too fast to compare. */
 static enum dr_code compare(struct manticore_site *s, const struct dr_copies_command *c,
                             struct dr_err *err)
 {
@@ -81,7 +82,8 @@ static enum dr_code compare(struct manticore_site *s, const struct dr_copies_com
             if (nodes.node[i] != source) {
                 DR_TRY(site_send(nodes.node[i], err, .verb = DR_MC_SAME_COUNT,
                                  .table = site_shard(s, site_number_at(c->shards, k)).text,
-                                 .node = dr_json_get_string(source->facts, "sql")));
+                                 .node = dr_json_get_string(source->facts, "sql"),
+                                 .is_only_settled = c->is_undo));
             }
         }
     }
@@ -154,7 +156,8 @@ static bool are_in_sync(const struct manticore_site *s, const struct site_node *
     return are;
 }
 
-/* A recovery since the last step may have ended the replication to the new holders. */
+/* A recovery since the last step may have ended the replication to the new holders. Until
+ * they are compared, the holder has the note of stray writes, which outlasts a crash. */
 static enum dr_code replicate_again(struct manticore_site *s, const struct dr_copies_command *c,
                                     size_t shard, struct site_set members, struct dr_err *err)
 {
@@ -164,9 +167,43 @@ static enum dr_code replicate_again(struct manticore_site *s, const struct dr_co
         members.node[members.count++] = holder;
     }
     DR_TRY(site_route(s, true, err));
+    DR_TRY(site_note(s, holder, site_stray_key(shard).text, "yes", err));
     return site_replicate(s, shards, holder, &members, c->fence_ms, err);
 }
 
+static bool is_resent(const struct manticore_site *s, size_t shard)
+{
+    const struct site_set holders = site_holders(s, shard);
+    return holders.count == 1 &&
+           site_noted(s, holders.node[0], site_stray_key(shard).text)[0] != '\0';
+}
+
+static enum dr_code forget_resent(struct manticore_site *s, size_t shard, struct dr_err *err)
+{
+    return site_note(s, site_holders(s, shard).node[0], site_stray_key(shard).text, "", err);
+}
+
+/* Calls `work` for each shard that was sent again and still replicates. */
+static enum dr_code settle_resent(struct manticore_site *s, const struct dr_copies_command *c,
+                                  site_command_fn *work, struct dr_err *err)
+{
+    const struct site_set to = serving(s, c->nodes);
+    for (size_t k = 0; k < json_array_size(c->shards); k++) {
+        const size_t shard = site_number_at(c->shards, k);
+        const struct site_node *holder = site_holders(s, shard).node[0];
+        if (is_resent(s, shard) && are_in_sync(s, holder, &to, shard)) {
+            DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
+            struct dr_copies_command one = *c;
+            one.shards = shards;
+            one.source = holder->name;
+            DR_TRY(work(s, &one, err));
+            DR_TRY(forget_resent(s, shard, err));
+        }
+    }
+    return DR_OK;
+}
+
+/* DR_STALE if the shard has to be compared first. */
 static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copies_command *c,
                                  size_t shard, struct dr_err *err)
 {
@@ -190,6 +227,11 @@ static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copie
         (!are_in_sync(s, first, &holders, shard) || !are_in_sync(s, first, &to, shard))) {
         return dr_fail(err, DR_BUSY, "the copies of %s are not in sync; see drover health",
                        site_shard(s, shard).text);
+    }
+    if (is_resent(s, shard)) {
+        DR_TRY(is_same ? forget_resent(s, shard, err)
+                       : dr_fail(err, DR_STALE, "%s was sent again, and is not compared yet",
+                                 site_shard(s, shard).text));
     }
     return switch_to(s, c, shard, &to, err);
 }
@@ -293,7 +335,8 @@ static enum dr_code run(struct manticore_site *s, const struct dr_copies_command
             return DR_OK;
         }
     }
-    return work(s, c, err);
+    return c->verb == DR_COPIES_ASSIGN && work != assign ? settle_resent(s, c, work, err)
+                                                         : work(s, c, err);
 }
 
 static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
@@ -316,18 +359,30 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
     return rc;
 }
 
-/* A difference blocks the rollback, and a retry sends the copies again. Copies that are too busy to
- * be compared pass, because the rollback is the way out of a move that has stalled on them. */
-static enum dr_code compare_sent_back(const struct dr_catalog_port *catalog,
-                                      const struct dr_copies_command *c, struct dr_err *err)
+/* A difference blocks a rollback, and a retry sends the copies again. */
+static enum dr_code check_sent(const struct dr_catalog_port *catalog,
+                               const struct dr_copies_command *c, struct dr_err *err)
 {
     struct dr_err why = {0};
     const enum dr_code rc = open_and_run(catalog, c, compare, &why);
-    if (rc == DR_CONFLICT) {
+    if (rc == DR_CONFLICT && c->is_undo) {
         DR_TRY(open_and_run(catalog, c, reject_copies, err));
-        return dr_fail(err, rc, "%s; a retry sends them again from %s", why.msg, c->source);
+        return dr_fail(err, rc, "%s; a retry sends them again", why.msg);
     }
-    return rc == DR_OK || rc == DR_BUSY ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
+}
+
+/* Comparing takes long, so it happens between the rounds, without the lock. */
+static enum dr_code assign_in_rounds(const struct dr_catalog_port *catalog,
+                                     const struct dr_copies_command *c, struct dr_err *err)
+{
+    enum dr_code rc = open_and_run(catalog, c, assign, err);
+    for (size_t k = 0; rc == DR_STALE && k < json_array_size(c->shards); k++) {
+        dr_err_clear(err);
+        DR_TRY(check_sent(catalog, c, err));
+        rc = open_and_run(catalog, c, assign, err);
+    }
+    return rc == DR_STALE ? DR_BUSY : rc;
 }
 
 enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *text,
@@ -339,8 +394,11 @@ enum dr_code dr_copies_run(const struct dr_catalog_port *catalog, const char *te
     if (c.verb == DR_COPIES_ADOPT) {
         DR_TRY(dr_identity_adopt(catalog, err));
     }
+    if (c.verb == DR_COPIES_ASSIGN) {
+        return assign_in_rounds(catalog, &c, err);
+    }
     DR_TRY(open_and_run(catalog, &c, verbs[c.verb].run, err));
     return c.verb == DR_COPIES_REPLICATE && c.is_undo && json_array_size(c.nodes) > 1
-               ? compare_sent_back(catalog, &c, err)
+               ? check_sent(catalog, &c, err)
                : DR_OK;
 }

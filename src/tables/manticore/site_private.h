@@ -163,7 +163,7 @@ void site_mend_nodes(const struct dr_catalog_port *catalog, const json_t *record
 
 /* --- fence.c --- */
 
-/* The key of a node's note that its copy may have writes that reached no holder. */
+/* The key of a node's note that its copy may have writes that reached no other holder. */
 struct site_name site_stray_key(size_t shard);
 /* Writes these notes on a node that has returned, withdraws its wrapper, and reads its facts. */
 DR_MUST enum dr_code site_fence(struct manticore_site *s, struct site_node *n, struct dr_err *err);

@@ -497,6 +497,40 @@ static void a_row_on_its_way_is_no_difference(void **state)
           "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\"}", n->sql[1]);
 }
 
+static atomic_bool is_rewriting;
+
+static void *rewrite_row(void *arg)
+{
+    for (int i = 0; atomic_load(&is_rewriting); i++) {
+        char sql[MT_TEXT];
+        (void)snprintf(sql, sizeof sql, "REPLACE INTO " SHARD " (id, name) VALUES (7, '%d')", i);
+        must_sql(arg, 1, sql);
+        (void)dr_wait_ms(20, NULL, NULL);
+    }
+    mysql_thread_end();
+    return NULL;
+}
+
+#define COMPARE                                                                                    \
+    "{\"manticore\":\"same-count\",\"table\":\"" SHARD "\",\"node\":\"%s\",\"only_settled\":%s}"
+
+static void a_row_that_keeps_changing_hides_no_other(void **state)
+{
+    struct nodes *n = *state;
+    pthread_t thread;
+    make_pair(n);
+    MUST(n, 0, "DELETE CLUSTER users_s0");
+    must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (7, 'a')");
+    atomic_store(&is_rewriting, true);
+    assert_int_equal(pthread_create(&thread, NULL, rewrite_row, n), 0);
+    FAILS(DR_BUSY, SHARD, n, 0, COMPARE, n->sql[1], "false");
+    MUST(n, 0, COMPARE, n->sql[1], "true");
+    must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (8, 'b')");
+    FAILS(DR_CONFLICT, "row 8", n, 0, COMPARE, n->sql[1], "true");
+    atomic_store(&is_rewriting, false);
+    (void)pthread_join(thread, NULL);
+}
+
 static void the_survey_tells_what_a_plan_needs(void **state)
 {
     struct nodes *n = *state;
@@ -582,6 +616,7 @@ int main(void)
         WITH_HOOKS(statements_on_the_old_wrapper_are_waited_for),
         TEST(pages_of_rows_are_all_compared),
         TEST(a_row_on_its_way_is_no_difference),
+        TEST(a_row_that_keeps_changing_hides_no_other),
         TEST(the_survey_tells_what_a_plan_needs),
         TEST(a_check_changes_nothing_and_tells_what_is_missing),
         TEST(urls_are_taken_apart),
