@@ -165,8 +165,10 @@ static void on_tick(void *arg)
         return;
     }
     dr_show_progress_of(&w->op, &done, &total);
-    dr_progress_feed(&w->progress, now, done, total);
-    w->progress.share = w->op.scanned;
+    /* At the end the count replaces the estimates. */
+    const bool is_counted = done > 0 && w->op.status == DR_O_DONE;
+    dr_progress_feed(&w->progress, now, done, is_counted ? done : total);
+    w->progress.share = is_counted || w->op.status == DR_O_ROLLED_BACK ? 0 : w->op.scanned;
     w->progress.left_ms = w->op.scan_left_ms;
     if (w->op.waiting[0] != '\0') {
         dr_progress_wait(&w->progress, w->op.waiting);
@@ -174,6 +176,15 @@ static void on_tick(void *arg)
         dr_progress_resume(&w->progress);
     }
     show_line(w, now);
+}
+
+/* The line stays on the screen, so it gets the state that was read last. */
+static void finish_line(struct watcher *w)
+{
+    if (w->is_line_open && !dr_op_is_paused_by_person(&w->op)) {
+        on_tick(w);
+    }
+    close_line(w);
 }
 
 /* From here on, Ctrl-C finishes the current batch, and a closed pipe does not kill the work. */
@@ -233,11 +244,8 @@ static enum dr_code run_pool(struct watcher *w, bool is_forever, struct dr_err *
         is_forever ? dr_policy_daemon_start(c->queue, &c->context, &c->config, c->log, NULL) : NULL;
     enum dr_code rc = dr_pool_run(&pool, err);
     dr_policy_runner_stop(policies);
-    if (rc == DR_OK && w->is_shown && w->is_terminal) {
-        w->is_seen = false;
-        on_tick(w); /* the last state, not the one of 200 ms ago */
-    }
-    close_line(w);
+    w->is_seen = false; /* read the last state, not the one of 200 ms ago */
+    finish_line(w);
     dr_mirror_stop(mirror); /* by now the final state is in the queue */
     dr_notifier_stop(notifier);
     dr_logins_wipe_unneeded(c->queue);
@@ -339,7 +347,7 @@ enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_
         *op_json = NULL;
         rc = dr_wait_ms(ms, is_asked, c) ? DR_STOPPED : dr_cli_fetch_op(c, op_id, op_json, err);
     }
-    close_line(&w);
+    finish_line(&w);
     return rc == DR_STOPPED ? fail_unwatched(op_id, err) : rc;
 }
 
@@ -368,7 +376,7 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
         on_tick(&w);
     } while (!dr_wait_ms(POLL_MS, is_asked, c) &&
              (!waits_in_pause || dr_queue_is_owned(c->queue, holder, sizeof holder)));
-    close_line(&w);
+    finish_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
         const bool is_idle = !is_owned || dr_show_is_interrupted(c->queue, &w.op);
         return is_idle ? fail_interrupted(c, op_id, err) : fail_unwatched(op_id, err);

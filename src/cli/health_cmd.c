@@ -259,23 +259,34 @@ uint32_t dr_cli_cleanup_parts(const struct dr_args *a)
     return what;
 }
 
+static void print_reasons(const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        (void)printf("  %s: %s\n", dr_json_get_text(json_array_get(list, i), "what"),
+                     dr_json_get_text(json_array_get(list, i), "error"));
+    }
+}
+
 static void print_cleanup(const json_t *j)
 {
     size_t i;
-    size_t k;
     json_t *one;
-    json_t *error;
-    bool is_dry = dr_json_get_flag(j, "dry_run");
+    bool is_empty = true;
     json_array_foreach(json_object_get(j, "actions_taken"), i, one)
     {
-        (void)printf("%s: %lld %s\n", dr_json_get_text(one, "what"),
-                     dr_json_get_integer(one, "cleaned_count"),
-                     is_dry ? "would be removed" : "removed");
-        json_array_foreach(json_object_get(one, "errors"), k, error)
-        {
-            (void)printf("  %s: %s\n", dr_json_get_text(error, "what"),
-                         dr_json_get_text(error, "error"));
+        const json_t *errors = json_object_get(one, "errors");
+        const json_t *left = json_object_get(one, "left");
+        const json_int_t count = dr_json_get_integer(one, "cleaned_count");
+        if (count > 0 || json_array_size(errors) + json_array_size(left) > 0) {
+            (void)printf("%s: %lld %s\n", dr_json_get_text(one, "what"), count,
+                         dr_json_get_flag(j, "dry_run") ? "would be removed" : "removed");
+            print_reasons(errors);
+            print_reasons(left);
+            is_empty = false;
         }
+    }
+    if (is_empty) {
+        (void)printf("nothing to remove\n");
     }
 }
 

@@ -101,6 +101,10 @@ enum dr_code dr_cli_steps(struct dr_cli *c, int *exit_out, struct dr_err *err)
         json_decref(l.list);
         return rc;
     }
+    if (!c->is_json && dr_show_is_interrupted(c->queue, &op)) {
+        dr_cli_say(c, "operation %lld is interrupted; go on with: drover %s %lld", (long long)op.id,
+                   op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)op.id);
+    }
     if (l.is_cut) {
         dr_cli_say(c, "more than %llu steps; --limit 0 lists all", (unsigned long long)l.count_max);
     }

@@ -420,6 +420,7 @@ def an_interrupted_operation_is_called_that(s):
             assert "interrupted" in text and not re.search("running|queued|leased|wish|in_progress", text), text
         assert "drover run 1" in s.run("restore 1 id=1 -y", code=REFUSED).stderr
         assert "interrupted" in s.run("archive expire 1 -y", code=REFUSED).stderr
+        assert "interrupted" in s.run("steps 1").stderr
         watch = s.start("watch 1")
         watch.stderr.readline()
         watch.send_signal(signal.SIGINT)
@@ -624,6 +625,19 @@ def a_move_names_its_table_and_a_family_hides_its_steps(s):
     same([("child" in plan, "STAGE" in plan) for plan in plans], [(True, False), (True, True)])
 
 
+def the_progress_line_ends_with_the_last_state(s):
+    screen = s.screen(f"{PURGE} 'id <= 200' -y --rate 60 --batch-max 100")
+    same(re.findall(r"[\d.]+%", screen)[-1], "100.0%", screen)
+
+
+def a_cleanup_names_only_what_it_removes(s):
+    s.run(PURGE, "id <= 200", "-y")
+    assert not re.search(r"\d", s.run("cleanup --all").stdout)
+    s.run("archive expire 1 -y")
+    counts = re.findall(r"\d+", s.run("cleanup --all --older-than 0s").stdout)
+    assert counts and "0" not in counts, counts
+
+
 def a_rollback_is_timed_from_its_own_start(s):
     s.run(PURGE, "id <= 9", "-y")
     with contextlib.closing(sqlite3.connect(s.folder / "data/queue.db")) as queue, queue:
@@ -637,6 +651,7 @@ CASES = {function.__name__: function for function in (
     a_wrong_guess_gets_advice_and_runs_nothing, all_advice_names_what_exists, one_name_is_shown_and_the_old_one_works,
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
+    a_cleanup_names_only_what_it_removes,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
     the_undo_of_a_daemons_operation_can_be_pasted, the_advice_for_a_policy_can_be_pasted,
@@ -648,7 +663,7 @@ CASES = {function.__name__: function for function in (
     a_setting_of_speed_is_led_to_its_place, equal_misfits_give_their_reason_once,
     a_move_names_its_table_and_a_family_hides_its_steps, a_policys_times_have_their_zone,
     a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
-for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back,
+for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back, the_progress_line_ends_with_the_last_state,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,
              colour_is_only_for_a_terminal, a_value_is_data, a_warning_survives_yes_and_quiet,
              a_purge_ends_with_its_count_and_its_undo, a_question_counts_the_other_tables_apart):
