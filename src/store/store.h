@@ -276,6 +276,7 @@ struct dr_tally {
     uint64_t changed;   /* there, but no longer what was read (or no longer selected): left alone */
     uint64_t restored;  /* put back by this very call */
     uint64_t same;      /* restore/probe: there already, identical */
+    uint64_t expired;   /* restore: those of `same` that are absent because their time is over */
     uint64_t conflicts; /* restore: something else is there now, left alone */
     uint64_t misfits;   /* restore: rejected for any other cause */
     uint64_t witnesses; /* probe: those of `same` that speak against a commit of their batch */

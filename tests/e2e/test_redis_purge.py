@@ -392,5 +392,19 @@ def the_size_of_a_policy_s_run_is_what_is_due(site):
         assert (run["planned"], run["items"]) == (count, items), run
 
 
+@case(REDIS)
+def an_undo_warns_of_keys_that_have_expired(site):
+    server = site.server()
+    server("SET", "job:lasting", 1, "PXAT", FAR_MS)
+    server.many(("SET", key, 1, "EX", 10) for key in ("job:brief", "clock"))
+    assert purge(site, server.url, "--match", "job:*") == 2
+    wait_until(lambda: not server("EXISTS", "clock"))
+    for key in "job:brief", "job:lasting":
+        site.run("restore", site.operation, f"key={key}", "--yes", "--quiet")
+        assert ("expiry" in site.messages) == (key == "job:brief"), site.messages
+    assert site.rollback("--quiet") == (2, 0, 0) and "expiry" in site.messages
+    assert names(server) == {b"job:lasting"}
+
+
 if __name__ == "__main__":
     sys.exit(main())

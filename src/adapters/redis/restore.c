@@ -130,6 +130,7 @@ static enum dr_code drop_expired(struct redis_restoring *run, struct redis_group
         struct redis_entry *e = g->entry[i];
         if (e->value.expires_ms >= 0 && e->value.expires_ms <= now_ms) {
             redis_settle(e, &run->tally->same);
+            run->tally->expired++;
         } else {
             g->entry[kept++] = e;
         }

@@ -383,6 +383,7 @@ static enum dr_code verify_and_publish(struct building *b, struct dr_err *err)
     } else if (rc == DR_OK) {
         DR_TRY(judge_existing(b, err));
     } else if (rc == DR_NOT_FOUND) { /* the key, or its last field, has expired meanwhile */
+        run->tally->expired++;
         redis_settle(b->e, &run->tally->same);
         rc = DR_OK;
     }

@@ -306,6 +306,11 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
         dr_fault_mark("restore.after");
         DR_TRY(run->move == NULL ? DR_OK : dr_move_take_restored(run, n, report, err));
     }
+    if (tally.expired > 0) {
+        report->note = "the count includes keys whose expiry has passed, which were not written; "
+                       "drover archive show has their values";
+        report->note_code = DR_NOTE_LOSS;
+    }
     c->back = tally.restored + tally.same;
     c->written = tally.restored;
     bool is_comparing = run->env->undo->restore.mode == DR_RESTORE_COMPARE;
