@@ -18,6 +18,7 @@
 #include "cli/remote_private.h"
 #include "engine/custody/certificate.h"
 #include "engine/operation/logins.h"
+#include "engine/queue/history.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/policies.h"
 #include "engine/worker/worker.h"
@@ -271,6 +272,29 @@ static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
     }
 }
 
+/* Repeating a command after a crash makes a second operation, whose undo covers only the rest.
+ * This process has the data folder, so nobody works on the others. */
+static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
+{
+    DR_AUTO(free) struct dr_op *page = dr_calloc(DR_PAGE, sizeof *page);
+    struct dr_op op;
+    uint32_t count = 0;
+    if (dr_queue_is_shared(c->queue) || dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK ||
+        dr_queue_unsettled_ops(c->queue, op_id, page, DR_PAGE, &count, NULL) != DR_OK) {
+        return;
+    }
+    for (const struct dr_op *old = page; old < page + count; old++) {
+        if (old->started_at != 0 && !dr_op_status_is_resting(old->status) &&
+            old->archive_until != 0 && old->parent_id == 0 && !old->has_children &&
+            strcmp(old->target, op.target) == 0 && strcmp(old->store_url, op.store_url) == 0) {
+            dr_cli_warn("operation %lld on %s is interrupted, and has an undo of its own; see "
+                        "drover explain %lld",
+                        (long long)old->id, old->target, (long long)old->id);
+            return;
+        }
+    }
+}
+
 static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
                          const struct dr_pool_choice *choice, struct dr_err *err)
 {
@@ -298,6 +322,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
     log_end(c, op_id, begin);
     if (op_id != 0) {
         dr_cli_say_account(c, op_id);
+        warn_of_interrupted(c, op_id);
     }
     if (rc == DR_STOPPED || (rc == DR_OK && is_forever && atomic_load(&c->stop->is_asked))) {
         return fail_interrupted(c, op_id, err);

@@ -65,7 +65,7 @@ static enum dr_code read_conditions(struct dr_cli *c, struct dr_args *a, struct 
                                            strchr(given->text, '=') == NULL);
     const bool keeps_first =
         c->word_count > 0 &&
-        (c->command->words_min > 0 || strchr(c->word[0], '=') == NULL || is_path(c, c->word[0]));
+        (c->command->words_min > 0 || strpbrk(c->word[0], "=<>") == NULL || is_path(c, c->word[0]));
     DR_TRY(given == NULL || is_json ? DR_OK : add_condition(filter, given->text, err));
     for (uint32_t i = keeps_first; i < c->word_count; i++) {
         DR_TRY(add_condition(filter, c->word[i], err));

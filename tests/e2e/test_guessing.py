@@ -136,6 +136,7 @@ GUESSES = {
     f"{PURGE} id=1 --keep 10": "--keep-newest", "policy run p -n": "policy plan", "rollback 1 id=4": "restore",
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
     "legal-hold add h user_id=2": "--where", "policy add": "policy suggest", "--version --data d": "drover version",
+    "redis purge --key k": "--keys-from", "redis purge --prefix k": "PREFIX*", "archive find id>3": "--filter",
     "sql purge x": "help sql purge",  # wording: a command
     "archive expire 1 -n": "archive list", "subject finalize 1 -n": "subject list", "rollback": "OP"}
 
@@ -600,6 +601,8 @@ def a_search_that_cannot_match_says_why(s):
     assert "--filter" in s.run("archive find loose=NULL").stderr
     said = s.run("archive find number=1x", code=INPUT).stderr
     same(said, s.run("archive find number=1x --table typed", code=INPUT).stderr)
+    s.run("archive expire 1 -y")
+    assert "expired" not in said and "expired" in s.run("archive find number=1 --table typed", code=NOT_FOUND).stderr
 
 
 def a_setting_of_speed_is_led_to_its_place(s):
@@ -630,6 +633,22 @@ def the_progress_line_ends_with_the_last_state(s):
     same(re.findall(r"[\d.]+%", screen)[-1], "100.0%", screen)
 
 
+def a_repeated_purge_names_the_interrupted_one(s):
+    s.interrupt()
+    assert "drover explain 1" in s.run(PURGE, "id <= 200", "-y", "--quiet").stderr
+    assert "drover explain 1" in s.run("rollback last -y").stderr
+    s.run("rollback 1 -y")
+    same([s.rows(), s.run(PURGE, "id <= 200", "-y", "--quiet").stderr], [300, ""])
+
+
+def the_auditors_report_calls_a_run_interrupted(s):
+    s.write_policy()
+    s.run("policy run old", code=KILLED, DROVER_FAULT="erase.after=kill")
+    s.run("policy report --output report.html")
+    page = (s.folder / "report.html").read_text()
+    assert "interrupted" in page and "running" not in page, page
+
+
 def a_cleanup_names_only_what_it_removes(s):
     s.run(PURGE, "id <= 200", "-y")
     assert not re.search(r"\d", s.run("cleanup --all").stdout)
@@ -651,7 +670,8 @@ CASES = {function.__name__: function for function in (
     a_wrong_guess_gets_advice_and_runs_nothing, all_advice_names_what_exists, one_name_is_shown_and_the_old_one_works,
     a_file_named_last_is_still_a_job, a_folder_with_an_equals_sign_is_still_a_path,
     an_interrupted_operation_is_called_that, watch_prints_nothing_while_nothing_changes,
-    a_cleanup_names_only_what_it_removes,
+    a_cleanup_names_only_what_it_removes, a_repeated_purge_names_the_interrupted_one,
+    the_auditors_report_calls_a_run_interrupted,
     a_rollback_is_timed_from_its_own_start, an_ending_leaves_out_what_is_zero_or_empty,
     the_rollback_of_a_held_drop_counts_no_rows, the_undo_can_be_pasted_whatever_the_folder,
     the_undo_of_a_daemons_operation_can_be_pasted, the_advice_for_a_policy_can_be_pasted,

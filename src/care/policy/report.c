@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/version.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/show.h"
 #include "engine/request/parse.h"
 
 enum { PAGE_RUNS = 2000, TEXT_BYTES = 32, SHOWN_ENTRIES_MAX = 5, EVENTS_MAX = 5000 };
@@ -321,6 +322,16 @@ static bool add_run(struct report *r, json_t *run)
             add_event(r, r->exceptions, brief(run)));
 }
 
+static void mark_interrupted(struct dr_queue *q, json_t *run)
+{
+    struct dr_op op;
+    if (time_of(run, "ended_at") == 0 &&
+        dr_queue_op(q, dr_json_get_integer(run, "operation"), &op, NULL) == DR_OK &&
+        dr_show_is_interrupted(q, &op)) {
+        (void)json_object_set_new(run, "interrupted", json_true());
+    }
+}
+
 static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err *err)
 {
     struct dr_policy_runs_query query = {.since = r->from, .limit = PAGE_RUNS};
@@ -331,6 +342,7 @@ static enum dr_code add_runs(struct dr_queue *q, struct report *r, struct dr_err
         for (size_t i = 0; i < json_array_size(runs); i++) {
             json_t *run = json_array_get(runs, i);
             query.before = dr_json_get_integer(run, "id");
+            mark_interrupted(q, run);
             if (!(time_of(run, "started_at") > r->to) && !add_run(r, run)) {
                 return dr_fail_text(err);
             }

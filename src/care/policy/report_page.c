@@ -62,7 +62,8 @@ static void add_time(struct dr_str *out, const json_t *object, const char *key)
 static void add_state(struct dr_str *out, const char *tag, const json_t *object, const char *key)
 {
     char word[WORD_BYTES];
-    const char *state = dr_json_get_text(object, key);
+    const char *state =
+        dr_json_get_flag(object, "interrupted") ? "interrupted" : dr_json_get_text(object, key);
     dr_copy_text(word, sizeof word, state == NULL ? "" : state);
     for (char *at = word; (at = strchr(at, '_')) != NULL;) {
         *at = ' ';

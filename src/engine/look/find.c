@@ -220,7 +220,11 @@ static void dr_auto_search(struct search *s)
 
 static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *err)
 {
-    DR_TRY(check_searched(s, err));
+    const enum dr_code rc = check_searched(s, err);
+    if (rc != DR_OK && s->without_archive > 0) {
+        dr_wrap(err, "some archives have expired or were never written; in the others");
+    }
+    DR_TRY(rc);
     *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
                      "searched", (json_int_t)s->searched, "without_archive",
                      (json_int_t)s->without_archive, "gaps", s->gaps);

@@ -59,7 +59,8 @@ static const struct dr_form form = {
     .help = "Builds a purge job from its options and runs it. Needs --url, --database, "
             "--collection, and --filter or --older-than with --field. On MongoDB, --filter also "
             "takes a query as in mongosh; one "
-            "that needs more than comparisons runs as a mongodb.drop job.",
+            "that needs more than comparisons runs as a mongodb.drop job. Other stores have drover "
+            "redis purge, qdrant purge and s3 purge.",
     .options = options,
     .finish = finish,
 };
