@@ -204,10 +204,13 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
     DR_TRY(read_row(c, 1, d->id, &theirs, err));
     DR_TRY(read_row(c, 0, d->id, &after, err));
     *is_same = theirs == before || theirs == after;
+    /* Updates must not get a row left out that one copy does not have at all. */
+    const bool stays_missing =
+        c->is_only_settled && ((d->theirs | theirs) == 0 || (d->ours | before | after) == 0);
     if (before != d->ours || after != d->ours || theirs != d->theirs) {
         d->ours = after;
         d->theirs = theirs;
-        d->since = dr_mono_now();
+        d->since = stays_missing ? d->since : dr_mono_now();
     }
     if (!*is_same && c->applied_until >= d->since + SETTLE_MS) {
         return dr_fail(err, DR_CONFLICT,

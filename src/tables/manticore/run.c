@@ -359,15 +359,15 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
     return rc;
 }
 
-/* A difference blocks a rollback, and a retry sends the copies again. */
+/* Copies that differ leave their cluster, so that none of them can take over. */
 static enum dr_code check_sent(const struct dr_catalog_port *catalog,
                                const struct dr_copies_command *c, struct dr_err *err)
 {
     struct dr_err why = {0};
     const enum dr_code rc = open_and_run(catalog, c, compare, &why);
-    if (rc == DR_CONFLICT && c->is_undo) {
+    if (rc == DR_CONFLICT) {
         DR_TRY(open_and_run(catalog, c, reject_copies, err));
-        return dr_fail(err, rc, "%s; a retry sends them again", why.msg);
+        return dr_fail(err, rc, "%s%s", why.msg, c->is_undo ? "; a retry sends them again" : "");
     }
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }

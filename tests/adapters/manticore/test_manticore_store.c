@@ -527,6 +527,9 @@ static void a_row_that_keeps_changing_hides_no_other(void **state)
     MUST(n, 0, COMPARE, n->sql[1], "true");
     must_sql(n, 0, "INSERT INTO " SHARD " (id, name) VALUES (8, 'b')");
     FAILS(DR_CONFLICT, "row 8", n, 0, COMPARE, n->sql[1], "true");
+    must_sql(n, 0, "DELETE FROM " SHARD " WHERE id = 8");
+    must_sql(n, 0, "DELETE FROM " SHARD " WHERE id = 7");
+    FAILS(DR_CONFLICT, "row 7", n, 0, COMPARE, n->sql[1], "true");
     atomic_store(&is_rewriting, false);
     (void)pthread_join(thread, NULL);
 }
