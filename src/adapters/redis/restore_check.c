@@ -57,10 +57,12 @@ static enum dr_code settle_absent(struct redis_restoring *run, struct redis_entr
     if (e->value.expires_ms >= 0 &&
         (now_ms == REDIS_CLOCK_UNKNOWN || e->value.expires_ms <= now_ms)) {
         redis_settle(e, &run->tally->same);
+        run->tally->expired++;
         return DR_OK;
     }
     if (redis_dump_has_expiring_fields(&e->value)) { /* a hash goes with its last field */
         redis_settle(e, &run->tally->same);
+        run->tally->expired++;
         return DR_OK;
     }
     return redis_reject(run, e, DR_REJECT_ALTERED,

@@ -222,7 +222,7 @@ static enum dr_code end_search(struct search *s, json_t **out, struct dr_err *er
 {
     const enum dr_code rc = check_searched(s, err);
     if (rc != DR_OK && s->without_archive > 0) {
-        dr_wrap(err, "some archives have expired or were never written; in the others");
+        dr_wrap(err, "leaving out operations whose archive has expired or was never written");
     }
     DR_TRY(rc);
     *out = json_pack("{s:O, s:b, s:I, s:I, s:O}", "found", s->found, "more", s->has_more,
