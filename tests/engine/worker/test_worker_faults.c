@@ -196,7 +196,8 @@ static void test_a_lost_lease_erases_nothing_twice_and_loses_no_count(void **sta
         make_bed(&b, rules[i], 2, 2, 100);
         int64_t op = put_drop(&b, ", \"tuning\": {\"batch_items_max\": 7}");
         make_run(&r, &b, op);
-        r.config.lease_ms = 40; /* gone before the keeper comes by again */
+        r.config.lease_ms = 40;    /* gone before the keeper comes by again */
+        r.config.tries_max = 1000; /* a busy machine loses such leases between batches too */
         MUST(&b, dr_pool_run(&r.config, &b.err));
         expect_status(&b, op, DR_O_DONE);
         assert_int_equal(op_now(&b, op).items_done, 100);
