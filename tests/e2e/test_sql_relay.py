@@ -67,13 +67,21 @@ class Relay(Site):
                 "--url", (url or self.url) + "?drover.holdBack=0", "--batch-min", batch, "--batch-max", batch,
                 *(options if "--target-ms" in options else (*options, "--target-ms", 600000)))
 
-    def count_writers(self):
+    def read_log(self):
         with self.log.open("rb") as log:
             log.seek(self.log_start)
-            return len(set(re.findall(WRITER, log.read())))
+            return log.read()
+
+    def count_writers(self):
+        return len(set(re.findall(WRITER, self.read_log())))
 
     def check_relayed(self):
-        must(self.count_writers() > 1, "one connection has done all the work")
+        if (count := self.count_writers()) <= 1:
+            log = self.read_log()
+            errors = re.findall(rb"(?:ERROR|FATAL): .{,200}", log)
+            changes = re.findall(rb"(?:DELETE|UPDATE) .{,300}", log)
+            must(False, f"connections that did the work: {count}; errors: {errors[:4]}; "
+                        f"the last of {len(changes)} changes: {changes[-1:]}; items: {self.items()}")
 
     def count_transactions(self):
         return int(self.ask("SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass" if self.kind == "postgres"
