@@ -54,7 +54,7 @@ struct dr_manticore_command {
     const char *aside;       /* the table that keeps the rows that differ */
     const char *key, *value; /* of a note */
     bool is_only_empty;
-    bool is_only_settled; /* a comparison leaves out the rows that keep changing */
+    bool is_only_settled; /* the copies replicate, so rows that keep changing are left out */
 };
 
 /* NULL if a text is not UTF-8. */

@@ -194,17 +194,32 @@ def lagging_new_member(case):
     case.check_all()
 
 
-def copy_sent_back_without_a_row(case, loser):
-    """A rollback compares what it sends, as the move did. A retry sends it again, and loses no row of either copy."""
-    case.create(1, 2, (1, 2)).fill(5)
+def send_back_a_different_copy(case, loser):
+    """Returns the move, and its rollback just before it compares."""
     run = case.drover.start(*case.rebalance_args(add=(3,), remove=(2,), hold="1h"))
     case.until_held(2)
     case.node(3).hook("hold:1:^DROP TABLE IF EXISTS system.users_s0")
     back = case.drover.start("rollback", 2, "--yes", "--quiet")
     case.until(case.node(3).is_hook_met)
     case.node(loser).lose("system.users_s0", 3)
+    return run, back
+
+
+def copy_sent_back_without_a_row(case, loser, is_deleting=False):
+    """A rollback compares what it sends, as the move did. A retry sends it again, and loses no row of either copy."""
+    case.create(1, 2, (1, 2)).fill(5)
+    run, back = send_back_a_different_copy(case, loser)
+    if is_deleting:  # the row differs too, and goes just before it would be saved
+        case.node(loser).lose("system.users_s0", 1)
+        case.node(2).hook("hold:1:^DESC system.users_s0")
     case.node(3).hook()
+    if is_deleting:
+        case.until(case.node(2).is_hook_met)
+        case.node(2).lose("system.users_s0", 1)
+        del case.base[1]
+        case.node(2).hook()
     must_finish(case, back, BLOCKED)
+    must(case.drover.has_step_error(2, "CONFLICT", "drover health"), "it does not say where the rows are")
     case.drover.finish(run)
     case.drover.must("quarantine", "retry", 2)
     case.drover.must("rollback", 2, "--yes", "--quiet")
@@ -212,6 +227,23 @@ def copy_sent_back_without_a_row(case, loser):
         [aside] = [table for table in case.node(1).tables(True) if "_aside_" in table]
         must(case.node(1).rows(aside) == {3: case.base.pop(3)}, "the other copy's row is lost")
         case.node(1).ask(f"DROP TABLE {aside}")
+    case.check_all()
+
+
+def copy_sent_back_without_stored_text(case):
+    """Its row cannot be set aside, so no retry may overwrite it. Writing the row again makes the copies equal."""
+    args = case.create_args(1, 2, (1, 2))
+    args[args.index("--columns") + 1] += ", body text indexed"
+    case.drover.must(*args)
+    run, back = send_back_a_different_copy(case.fill(5), 1)
+    case.node(3).hook()
+    must_finish(case, back, BLOCKED)
+    must(case.drover.has_step_error(2, "CONFLICT", "row 3*stored*retry"), "the advice does not fit")
+    case.drover.finish(run)
+    must(3 in case.node(2).rows("system.users_s0"), "the other copy's row is lost")
+    case.node(1).ask(f"REPLACE INTO {case.TABLE} (id, v) VALUES (3, 'base-3')")
+    case.drover.must("quarantine", "retry", 2)
+    case.drover.must("rollback", 2, "--yes", "--quiet")
     case.check_all()
 
 
@@ -284,6 +316,8 @@ STANDIN_ONLY = {
     "ports of additional clusters": ports_of_additional_clusters,
     "a copy sent back without a row": partial(copy_sent_back_without_a_row, loser=2),
     "a copy sent back with one more row": partial(copy_sent_back_without_a_row, loser=1),
+    "a copy sent back while a row goes": partial(copy_sent_back_without_a_row, loser=1, is_deleting=True),
+    "a copy sent back without stored text": copy_sent_back_without_stored_text,
     "the only copy sent back without a row": only_copy_sent_back_without_a_row,
     "the only copy sent back before a kill": partial(only_copy_sent_back_without_a_row, trouble="kill"),
     "the only copy sent back with a lag": partial(only_copy_sent_back_without_a_row, trouble="lag"),

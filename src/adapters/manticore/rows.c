@@ -63,9 +63,11 @@ static enum dr_code add_type(void *arg, const char *const *cell, const char *con
         (cell[2] == NULL || strstr(cell[2], "stored") == NULL)) {
         return dr_fail(err, DR_CONFLICT,
                        "the copies of %s on %s and %s differ and cannot be merged, because a field "
-                       "is not stored; index the missing documents again, drop the second copy, "
-                       "and repeat the recovery",
-                       m->command->table, m->ours->shown, m->theirs->shown);
+                       "is not stored; index the %s",
+                       m->command->table, m->ours->shown, m->theirs->shown,
+                       m->command->is_only_settled ? "documents again, and retry"
+                                                   : "missing documents again, drop the second "
+                                                     "copy, and repeat the recovery");
     }
     return add_note(m->types, cell, name, count, err);
 }
@@ -139,6 +141,9 @@ static enum dr_code rescue_row(void *arg, int64_t id, uint64_t ours, uint64_t th
     DR_TRY(m->types == NULL ? prepare(m, err) : DR_OK);
     dr_str_clear(&m->row);
     DR_TRY(manticore_ask_row(m->theirs, m->command->table, id, format_row, m, err));
+    if (m->row.len == 0 && m->command->is_only_settled) {
+        return DR_OK; /* the copy still replicates, and the row has just been deleted */
+    }
     if (m->row.len == 0) {
         return dr_fail(err, DR_BUSY, "%s on %s is still being written to", m->command->table,
                        m->theirs->shown);

@@ -359,15 +359,21 @@ static enum dr_code open_and_run(const struct dr_catalog_port *catalog,
     return rc;
 }
 
-/* Copies that differ leave their cluster, so that none of them can take over. */
+/* Copies that differ leave their cluster, so that none of them can take over. If their rows cannot
+ * be saved, they go on replicating, and become equal when those rows are written again. */
 static enum dr_code check_sent(const struct dr_catalog_port *catalog,
                                const struct dr_copies_command *c, struct dr_err *err)
 {
     struct dr_err why = {0};
     const enum dr_code rc = open_and_run(catalog, c, compare, &why);
     if (rc == DR_CONFLICT) {
-        DR_TRY(open_and_run(catalog, c, reject_copies, err));
-        return dr_fail(err, rc, "%s%s", why.msg, c->is_undo ? "; a retry sends them again" : "");
+        const enum dr_code saved = open_and_run(catalog, c, reject_copies, err);
+        if (saved != DR_OK) {
+            dr_wrap(err, "%s", why.msg);
+            return saved;
+        }
+        return dr_fail(err, rc, "%s; drover health lists any rows that were set aside%s", why.msg,
+                       c->is_undo ? ", and a retry overwrites the copy that was sent" : "");
     }
     return rc == DR_OK ? DR_OK : dr_fail(err, rc, "%s", why.msg);
 }

@@ -148,7 +148,8 @@ enum dr_code site_set_aside(const struct manticore_site *s, struct site_node *ke
 {
     return site_send(keeper, err, .verb = DR_MC_SET_ASIDE, .table = site_shard(s, shard).text,
                      .node = dr_json_get_string(n->facts, "sql"),
-                     .aside = site_aside(s, shard).text);
+                     .aside = site_aside(s, shard).text,
+                     .is_only_settled = site_in_one_cluster(s, keeper, n, shard));
 }
 
 static enum dr_code save_rows_in_doubt(struct manticore_site *s, struct site_node *keeper,
@@ -342,8 +343,8 @@ enum dr_code site_notice(struct manticore_site *s, const struct dr_copies_comman
     return DR_OK;
 }
 
-/* A node that was silent in the plan of a rebalance may have returned. If it fails, it counts as
- * dead, so that the survivors never wait for it. */
+/* A node that was silent in the plan of a rebalance may have returned. It gets one try, and counts
+ * as dead if that fails. */
 static void fence_if_back(struct manticore_site *s, struct site_node *n)
 {
     struct dr_err why = {0};
