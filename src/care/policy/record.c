@@ -145,13 +145,14 @@ static enum dr_code record_outcome(void *arg, struct dr_policy_change *c, struct
     if (c->run.id == 0 || (op->id == 0 && c->run.ended_at != 0)) {
         return DR_OK;
     }
+    const bool is_known = c->run.status == DR_RUN_DONE; /* a restore has opened it again */
     copy_outcome(op, &c->run);
     c->run.ended_at = op->id == 0 ? c->now : op->ended_at;
     c->run.reason = op->wish == DR_WISH_RUN ? "" : op->wish_reason;
     if (c->run.is_success && op->ended_at > c->policy.success_at) {
         c->policy.success_at = op->ended_at;
     }
-    if (c->run.status == DR_RUN_DONE && strcmp(c->run.cause, POLICY_LEFT_OVER) != 0) {
+    if (!is_known && c->run.status == DR_RUN_DONE && strcmp(c->run.cause, POLICY_LEFT_OVER) != 0) {
         c->policy.overdue_since = 0;
     }
     c->is_changed = true;
