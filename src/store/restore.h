@@ -58,6 +58,10 @@ struct dr_restore {
      * "clears"}}. An SQL row gets NULL in "clears" if dr_values_encode of its "columns" is a key of
      * "values". */
     json_t *mentions;
+    /* For the dry run of an operation with parts, or NULL: its keys are the SQL tables, as
+     * "schema.table", that would get rows back. The value is true if those rows are absent now, so
+     * that their children cannot have a parent yet. */
+    json_t *parents;
     /* Optional. What later operations did: {"key_field"} by which one gave out the collection's
      * shard keys, and the {"successor"} into which one is copying it. *out is borrowed. */
     enum dr_code (*find_copies)(void *arg, const char *collection, const json_t **out,

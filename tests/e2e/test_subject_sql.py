@@ -12,7 +12,7 @@ from tcp_proxy import Rule, TcpProxy
 import subject_owners  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 import subject_wide  # noqa: F401 (it registers its cases)
-from harness import ALL, INPUT, KILLED, REFUSED, USAGE, case, run_cases, serving
+from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, USAGE, case, run_cases, serving
 
 
 class SubjectSite(Site):
@@ -43,7 +43,9 @@ class SubjectSite(Site):
         self.subject("erase", *words, "--yes")
         assert {table: " ".join(self.rows(table, columns="id")) for table in expected} == expected
         facts = self.certificate()
+        expected_back = json.loads(self.drover("rollback", "1", "--dry-run", "--json"))["items"]["undone"]
         self.drover("rollback", "1", "--yes")
+        assert self.items()["undone"] == expected_back
         assert {table: self.rows(table) for table in expected} == before
         shutil.rmtree(self.data)
         return facts
@@ -51,6 +53,25 @@ class SubjectSite(Site):
 
 def refers(column, table, rule=""):
     return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
+
+
+@case("postgres", "mariadb", long=ALL)
+def a_dry_rollback_expects_the_parents_of_other_parts(s):
+    s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE clubs (id int PRIMARY KEY);
+        CREATE TABLE cards (id int PRIMARY KEY, member int NOT NULL, email varchar(40), {refers("member", "members")});
+        CREATE TABLE stamps (id int PRIMARY KEY, card int NOT NULL, {refers("card", "cards")});
+        CREATE TABLE seats (id int PRIMARY KEY, club int NOT NULL, email varchar(40), {refers("club", "clubs")});
+        INSERT INTO members VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1);
+        INSERT INTO cards SELECT id, id, email FROM members; INSERT INTO stamps SELECT id, id FROM cards;
+        INSERT INTO seats SELECT id, 1, email FROM members WHERE id = 1;""")
+    s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in ("members", "cards", "seats")),
+                "[email]")
+    s.erase_and_undo(["email=a@x"], {"members": "2", "cards": "2", "stamps": "2", "seats": ""})
+    s.subject("erase", "email=a@x", "--yes")
+    s.sql("DELETE FROM clubs;")
+    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    assert (preview["items"]["undone"], preview["items"]["misfits"]) == (3, 1), preview
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)

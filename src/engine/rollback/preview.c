@@ -238,15 +238,14 @@ static void fini(struct preview *p)
     dr_undo_fini(&p->undo);
     dr_free(p->request);
     json_decref(p->undo.restore.differences);
+    json_decref(p->undo.restore.parents);
     json_decref(p->compared);
     json_decref(p->causes);
     json_decref(p->lines);
 }
 
-/* Each child is tried against today's stores, without what the others would have put back. */
-static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_err *err)
+static enum dr_code try_child(struct preview *p, const struct dr_op *child, struct dr_err *err)
 {
-    struct preview *p = arg;
     const struct dr_rollback *parent = p->rollback;
     struct dr_rollback r = {.queue = parent->queue, .context = parent->context, .op = *child};
     struct dr_undo_facts facts = {0};
@@ -281,6 +280,32 @@ static enum dr_code try_child(void *arg, const struct dr_op *child, struct dr_er
     return rc;
 }
 
+static enum dr_code add_child_id(void *ids, const struct dr_op *child, struct dr_err *err)
+{
+    return dr_json_add(ids, json_integer(child->id), err);
+}
+
+/* In the rollback's order, newest first. What one child has written is gone for the next. */
+static enum dr_code try_children(struct preview *p, struct dr_err *err)
+{
+    struct dr_queue *q = p->rollback->queue;
+    DR_AUTO(json) json_t *ids = json_array();
+    DR_TRY(dr_each_child(q, p->rollback->op.id, add_child_id, ids, err));
+    p->undo.restore.parents = json_object();
+    for (size_t i = json_array_size(ids); i-- > 0;) {
+        struct dr_op child;
+        const char *table;
+        const json_t *is_absent;
+        DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, i)), &child, err));
+        DR_TRY(try_child(p, &child, err));
+        json_object_foreach(p->undo.restore.parents, table, is_absent)
+        {
+            (void)json_object_set_new(p->undo.restore.parents, table, json_true());
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_source *place_out,
                             struct dr_err *err)
 {
@@ -289,8 +314,7 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
     *place_out = DR_AT_DATA;
     DR_TRY(prepare(p, err));
     *place_out = DR_AT_STORE;
-    DR_TRY(r->op.has_children ? dr_each_child(r->queue, r->op.id, try_child, p, err)
-                              : try_steps(p, err));
+    DR_TRY(r->op.has_children ? try_children(p, err) : try_steps(p, err));
     *out = result_of(p);
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

@@ -114,6 +114,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
         differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
     }
     if (is_undo && has_rows) {
+        r->expects_parents = dr_sql_lacks_parents(restore, m->target.table);
         const struct dr_sql_part archived = {
             .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
         dr_sql_clear_mentions(&archived, restore);
@@ -138,7 +139,8 @@ static enum dr_code finish(struct masking *m, struct dr_err *err)
             item->row->outcome = DR_ROW_REJECTED;
             item->row->reject = (struct dr_reject){
                 .cause = item->cause, .reason = dr_arena_strdup(m->batch->arena, item->reason)};
-        } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN) {
+        } else if (item->state == SQL_SAME || item->state == SQL_WRITTEN ||
+                   item->state == SQL_ASSUMED) {
             item->row->outcome = item->state == SQL_SAME ? DR_ROW_SAME : DR_ROW_RESTORED;
         }
     }

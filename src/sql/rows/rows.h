@@ -97,6 +97,8 @@ struct dr_sql_part {
 };
 /* Applies restore->mentions to the archived values, as a load does. `restore` may be NULL. */
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
+/* Whether a dry run has left out rows to which this table may refer. Both may be NULL. */
+bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table);
 
 struct dr_sql_load {
     /* Best with parents first. Rows may refer to each other in any order and in cycles, within a

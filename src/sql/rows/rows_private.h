@@ -144,8 +144,9 @@ struct sql_run {
 
     struct sql_target *target; /* one for each part */
     uint64_t packet_bytes;
-    bool is_muted;      /* triggers are off */
-    bool checks_itself; /* the server does not check foreign keys, so reading back does */
+    bool is_muted;        /* triggers are off */
+    bool checks_itself;   /* the server does not check foreign keys, so reading back does */
+    bool expects_parents; /* as the load says, or from another part of the operation */
     bool has_links, has_text_links, has_rings;
     bool is_feed_off;
     bool fires_by_choice; /* triggers could be off, but make up for those of the purge */

@@ -71,7 +71,7 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
             add_unique_check(r, t, i);
         }
     }
-    for (uint32_t i = 0; !r->load->expects_parents && i < table->foreign_key_count; i++) {
+    for (uint32_t i = 0; !r->expects_parents && i < table->foreign_key_count; i++) {
         add_parent_check(r, table, i);
     }
     dr_str_add(&r->x.text, " ELSE 0 END");

@@ -181,7 +181,8 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
-    if (family_has_assumed_parent(u->restorer, u->section, row[0])) {
+    if (family_has_assumed_parent(u->restorer, u->section, row[0]) ||
+        dr_sql_lacks_parents(&u->restorer->restore, u->place.table)) {
         back = count_where(u, rows, dr_str_text(&t.is_unchanged));
     } else {
         updated =
