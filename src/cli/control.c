@@ -9,29 +9,39 @@
 
 enum { HOLDER_BYTES = 256 };
 
-/* Say what will happen now, and who will do it. */
+static bool is_halting(const struct dr_op *op)
+{
+    return op->status == DR_O_PAUSING || op->status == DR_O_STOPPING;
+}
+
+/* Says what will happen now, and who will do it. */
 static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what,
-                               const char *verb_to_do_it, struct dr_err *err)
+                               struct dr_err *err)
 {
     char holder[HOLDER_BYTES];
     struct dr_op op;
+    const bool is_owned = dr_queue_is_owned(c->queue, holder, sizeof holder);
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    /* A killed process never ends its batch. Taking the data folder over ends its leases. */
+    if (!is_owned && is_halting(&op) && dr_cli_own(c, NULL) == DR_OK) {
+        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    }
     if (c->is_json) {
         return dr_cli_put_json(dr_show_op_json(c->queue, &op), err);
     }
-    if (dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+    if (is_owned) {
         dr_cli_say(c, "operation %lld is %s; %s (%s)", (long long)op_id,
                    dr_show_status(c->queue, &op),
                    dr_show_is_interrupted(c->queue, &op) ? "another run has the data folder" : what,
                    c->served != NULL && !dr_queue_is_shared(c->queue) ? "the daemon" : holder);
-    } else if (dr_op_status_is_resting(op.status)) {
+    } else if (dr_op_status_is_resting(op.status) || is_halting(&op)) {
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_op_status_name(op.status));
     } else {
-        dr_cli_say(c,
-                   "operation %lld is %s; no process is working on this %s; start: drover %s %lld",
-                   (long long)op_id, dr_show_status(c->queue, &op),
-                   dr_queue_is_shared(c->queue) ? "state" : "data folder", verb_to_do_it,
-                   (long long)op_id);
+        dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_show_status(c->queue, &op));
+        dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op_id);
+    }
+    if (op.status == DR_O_STOPPED) {
+        dr_cli_say_undo(c, &op);
     }
     return DR_OK;
 }
@@ -42,7 +52,7 @@ static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const cha
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err));
-    return show_after(c, op.id, what, "run", err);
+    return show_after(c, op.id, what, err);
 }
 
 enum dr_code dr_cli_pause(struct dr_cli *c, int *exit_out, struct dr_err *err)
@@ -57,7 +67,7 @@ enum dr_code dr_cli_resume(struct dr_cli *c, int *exit_out, struct dr_err *err)
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_cli_approve_op(c, &op, err));
     DR_TRY(dr_custody_wish(c->queue, op.id, DR_WISH_RUN, c->who, dr_cli_reason(c).text, err));
-    return show_after(c, op.id, "it continues", "run", err);
+    return show_after(c, op.id, "it continues", err);
 }
 
 enum dr_code dr_cli_stop_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
