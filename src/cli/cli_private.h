@@ -99,6 +99,9 @@ DR_MUST enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct
 DR_MUST enum dr_code dr_cli_queue(struct dr_cli *c, bool must_exist, struct dr_err *err);
 /* Create the log with `level` unless the operator named one. */
 DR_MUST enum dr_code dr_cli_log(struct dr_cli *c, enum dr_log_level level, struct dr_err *err);
+/* Prints the warnings that arose while it ran, or only while it was rolled back. */
+void dr_cli_warn_of_run(const struct dr_cli *c, int64_t op_id, bool is_only_undo,
+                        const char *prefix);
 /* The command that rolls it back, if one does. */
 void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op);
 /* For an answer that is printed as text: if its "operation" is interrupted, its "status" says so.

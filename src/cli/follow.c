@@ -18,6 +18,7 @@
 #include "cli/remote_private.h"
 #include "engine/custody/certificate.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/stored.h"
 #include "engine/queue/history.h"
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/policies.h"
@@ -426,15 +427,13 @@ static void say_late(struct dr_cli *c, const struct dr_op *op)
     }
 }
 
-static void say_losses(struct dr_cli *c, const struct dr_op *op)
+void dr_cli_warn_of_run(const struct dr_cli *c, int64_t op_id, bool is_only_undo,
+                        const char *prefix)
 {
-    bool has_loss = false;
-    DR_AUTO(json) json_t *notes = json_array();
-    struct dr_err ignored = {0};
-    if (dr_queue_has_note(c->queue, op->id, DR_NOTE_LOSS, &has_loss, &ignored) == DR_OK &&
-        has_loss && dr_queue_notes(c->queue, op->id, notes, &ignored) == DR_OK) {
-        for (size_t i = 0; i < json_array_size(notes); i++) {
-            dr_cli_warn("%s", json_string_value(json_array_get(notes, i)));
+    DR_AUTO(json) json_t *list = json_array();
+    if (dr_queue_warnings(c->queue, op_id, is_only_undo, list, NULL) == DR_OK) {
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            dr_cli_warn("%s%s", prefix, json_string_value(json_array_get(list, i)));
         }
     }
 }
@@ -460,6 +459,23 @@ void dr_cli_say_undo(const struct dr_cli *c, const struct dr_op *op)
     }
 }
 
+static bool is_repeated_rollback(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_rollback_run run[2];
+    uint32_t count = 0;
+    return dr_queue_rollbacks(q, op->id, 0, run, 2, &count, NULL) == DR_OK && count == 2;
+}
+
+/* Commands that empty or drop a table count nothing, so the plan's count stands in. */
+static uint64_t count_planned(struct dr_queue *q, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *summary = NULL;
+    return op->status == DR_O_DONE && !op->is_atomic &&
+                   dr_job_read_summary(q, op->id, &summary, NULL) == DR_OK
+               ? dr_json_get_count(summary, "estimated")
+               : 0;
+}
+
 /* One line for people: what happened, to how much, and what may come next. */
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
@@ -471,16 +487,23 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         op->source_op == 0 && op->wish == DR_WISH_ROLLBACK) {
         struct dr_op rest = *op;
         rest.items_undone = 0;
-        dr_str_addf(&what, "%s put back%s, ", dr_show_items(op, op->items_undone, done),
+        /* The count includes what an earlier rollback has written. */
+        dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_undone, done),
+                    is_repeated_rollback(c->queue, op) ? "back in all" : "put back",
                     dr_show_undo_counts(&rest, counts));
     } else if (op->items_done > 0 || (!op->is_atomic && dr_show_has_count(op))) {
         dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
                     dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+    } else {
+        const uint64_t planned = count_planned(c->queue, op);
+        if (planned > 0) {
+            dr_str_addf(&what, "about %s %s, ", dr_show_items(op, planned, done),
+                        dr_kinds_words(op->kind)->done);
+        }
     }
     dr_cli_say(c, "operation %lld (%s %s) is %s: %stook %s", (long long)op->id, op->kind,
                op->target, dr_show_status(c->queue, op), dr_str_text(&what),
                dr_human_ms(dr_show_took_ms(c->queue, op), took, sizeof took));
-    say_losses(c, op);
     if (dr_op_is_incomplete(op)) {
         say_incomplete(c, op);
         return;
@@ -491,6 +514,7 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     }
     if (op->status == DR_O_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
         dr_cli_say(c, "its run time is over; the next run of the same command does the rest");
+        say_late(c, op);
         dr_cli_say_undo(c, op);
         return;
     }
@@ -510,6 +534,9 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     case DR_O_DONE:
         say_late(c, op);
         dr_cli_say_undo(c, op);
+        if (op->is_irreversible && op->source_op == 0) {
+            dr_cli_say(c, "it cannot be undone");
+        }
         break;
     case DR_O_PLANNED:
     case DR_O_QUEUED:
@@ -560,6 +587,7 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     c->place = DR_AT_DATA;
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     *exit_out = (int)dr_exit_of_op(&op, is_undo_asked);
+    dr_cli_warn_of_run(c, op_id, is_undo_asked, "");
     say_ending(c, &op);
     if (is_undo_asked || op.source_op != 0) {
         warn_if_suspended(c, op.source_op != 0 ? op.source_op : op_id);

@@ -81,6 +81,7 @@ static void warn_of_plan(const struct dr_cli *c, const char *name, int64_t op_id
 static void say_run(const struct dr_cli *c, const json_t *run)
 {
     char items[DR_SHOW_ITEMS_BYTES];
+    char prefix[DR_NAME_BYTES];
     const char *name = dr_json_get_string(run, "policy");
     const char *reason = dr_json_get_string(run, "reason");
     const long long op_id = dr_json_get_integer(run, "operation");
@@ -89,6 +90,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         op = (struct dr_op){0};
     }
     warn_of_plan(c, name, op_id);
+    (void)snprintf(prefix, sizeof prefix, "policy %s: ", name);
+    dr_cli_warn_of_run(c, op_id, false, prefix);
     if (dr_json_get_count(run, "held") > 0) {
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
                     dr_show_items(&op, dr_json_get_count(run, "held"), items));

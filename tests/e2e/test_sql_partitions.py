@@ -85,10 +85,11 @@ class Months:
         assert not leftovers(self.db)
 
     def roll_back(self):
-        self.db.drover("rollback", "1", "--yes")
+        said = self.db.drover("rollback", "1", "--yes", "--quiet")
         assert self.db.rows(self.table) == self.whole
         assert definition(self.db, self.table) == self.definition
         assert not leftovers(self.db)
+        return said
 
     def check_archive(self):
         rows = json.loads(self.db.drover("archive", "show", "1", "--json", "--limit", "1000"))["rows"]
@@ -312,8 +313,7 @@ def a_partition_loses_what_its_table_has_lost(db):
             "REVOKE SELECT, UPDATE ON {0} FROM gone, PUBLIC; REVOKE GRANT OPTION FOR SELECT ON {0} FROM kept;"
             "ALTER TABLE {0} OWNER TO heir, ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL;")
     m.definition = sorted(line.replace(twin.table, m.table) for line in definition(db, twin.table))
-    m.roll_back()
-    assert "SELECT for gone" in db.drover("report", "1")
+    assert "SELECT for gone" in m.roll_back() and "SELECT for gone" in db.drover("report", "1")
 
 
 @case("postgres")
@@ -323,7 +323,7 @@ def no_partition_is_made_that_a_subscriber_lacks(plain):
         m.run()
         db.admin(f"CREATE PUBLICATION later FOR TABLE {m.table};"
                  "SELECT pg_create_logical_replication_slot('reports', 'pgoutput');")
-        db.drover("rollback", "1", "--yes")
+        assert m.table + "p1" in db.drover("rollback", "1", "--yes", "--quiet")
         assert (m.partitions(), db.rows(m.table)) == (["p3", "p4", "pz"], m.whole)
         assert m.table + "p1" in db.drover("report", "1")
 

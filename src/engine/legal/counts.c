@@ -86,7 +86,8 @@ static enum dr_code leave_to_health(const struct check *c, enum dr_code code, st
     dr_err_clear(err);
     const bool is_elsewhere = code == DR_NOT_FOUND && c->record.state == DR_HOLD_UNSEEN;
     if (!is_elsewhere) {
-        DR_TRY(dr_queue_note(c->queue, c->lease->op_id, DR_NOTE_PLAIN, line, err));
+        DR_TRY(dr_queue_note(c->queue, c->lease->op_id,
+                             code == DR_OK ? DR_NOTE_PLAIN : DR_NOTE_WARNING, line, err));
     }
     return note(c, DR_HOLD_GIVEN_UP, 0, line, err);
 }

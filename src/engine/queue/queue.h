@@ -534,7 +534,7 @@ DR_MUST enum dr_code dr_queue_audits(struct dr_queue *q, int64_t op_id, int64_t 
 enum dr_note_code {
     DR_NOTE_PLAIN,
     DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */
-    DR_NOTE_LOSS,           /* something was not kept; shown when the command ends */
+    DR_NOTE_WARNING,        /* also shown when the command ends */
 };
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
 DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
@@ -544,6 +544,9 @@ DR_MUST enum dr_code dr_queue_has_note(struct dr_queue *q, int64_t op_id, enum d
 /* Appends the newest hundred of them to a JSON array. */
 DR_MUST enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list,
                                     struct dr_err *err);
+/* Appends the first hundred warnings of the operation and its parts, or only of their rollbacks. */
+DR_MUST enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool is_only_undo,
+                                       json_t *list, struct dr_err *err);
 /* Records in the audit that a verify step found matches which are left to the next run. Durable. */
 DR_MUST enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                         uint64_t items, struct dr_err *err);

@@ -19,7 +19,7 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
         return DR_OK;
     }
     if (op.is_archive_expired) {
-        return dr_queue_note(q, op.id, DR_NOTE_PLAIN,
+        return dr_queue_note(q, op.id, DR_NOTE_WARNING,
                              "the archive has expired before the cleanup; chunks of the last "
                              "batch's files may remain",
                              err);

@@ -371,6 +371,7 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
     if (missing > 0) {
         report->note = "some restored rows were not taken out of the history table, because they "
                        "have been changed or removed there, or the table is gone";
+        report->note_code = DR_NOTE_WARNING;
     }
     return DR_OK;
 }

@@ -368,6 +368,7 @@ static enum dr_code batch_partition(struct dr_step_run *run, const struct dr_bud
     if (rc == DR_REFUSED || rc == DR_NOT_FOUND) {
         report->note = dr_arena_printf(run->arena, "partition %s was not dropped: %.300s",
                                        run->partition_ops->name(run->partition), err->msg);
+        report->note_code = DR_NOTE_WARNING;
         dr_err_clear(err);
         rc = find(run, err);
         report->note = run->partition_state == DR_PARTITION_DETACHED ? NULL : report->note;

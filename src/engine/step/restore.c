@@ -309,7 +309,7 @@ static enum dr_code restore_batch(struct dr_step_run *run, uint64_t n, struct co
     if (tally.expired > 0) {
         report->note = "the count includes keys whose expiry has passed, which were not written; "
                        "drover archive show has their values";
-        report->note_code = DR_NOTE_LOSS;
+        report->note_code = DR_NOTE_WARNING;
     }
     c->back = tally.restored + tally.same;
     c->written = tally.restored;

@@ -103,7 +103,7 @@ enum dr_code dr_scan_keep_notes(const struct dr_scan_notes *n, const struct dr_s
         text, sizeof text,
         "left keys that may belong to the job but do not fit its layout, for example %.256s",
         last->batch->unclear_example);
-    return dr_queue_note(q, op_id, DR_NOTE_PLAIN, text, err);
+    return dr_queue_note(q, op_id, DR_NOTE_WARNING, text, err);
 }
 
 enum dr_code dr_scan_report(const struct dr_scan_notes *n, const struct dr_lease *l,

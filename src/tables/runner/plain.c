@@ -174,8 +174,9 @@ static enum dr_code note_loss(const struct task *t, const char *what, struct dr_
     char text[DR_REASON_BYTES];
     (void)snprintf(text, sizeof text, "%s does not keep %s; add it again if you need it",
                    t->id.table, what);
-    return t->f->queue == NULL ? DR_OK
-                               : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_LOSS, text, err);
+    return t->f->queue == NULL
+               ? DR_OK
+               : dr_queue_note(t->f->queue, t->f->op_id, DR_NOTE_WARNING, text, err);
 }
 
 static enum dr_code check_unbound(const struct task *t, const json_t *obstacles, struct dr_err *err)

@@ -6,8 +6,9 @@
 static const char *const code_names[] = {
     [DR_NOTE_PLAIN] = "",
     [DR_NOTE_KEYS_REWRITTEN] = "keys_rewritten",
-    [DR_NOTE_LOSS] = "loss",
+    [DR_NOTE_WARNING] = "loss",
 };
+static const char undo_warning[] = "undo_loss";
 
 struct note_work {
     int64_t op_id;
@@ -40,24 +41,33 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
     struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
     int64_t found = 0;
+    if (code == DR_NOTE_WARNING) {
+        struct dr_op op;
+        DR_TRY(dr_queue_op(q, op_id, &op, err));
+        w.code = op.wish == DR_WISH_ROLLBACK ? undo_warning : w.code;
+    }
     DR_TRY(dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code));
     return found != 0 ? DR_OK : dr_q_commit(q, run_note, &w, err);
+}
+
+static void take_text(struct queue_statement *st, void *list)
+{
+    (void)json_array_append_new(list, json_string(dr_q_text(st, 0)));
 }
 
 enum dr_code dr_queue_notes(struct dr_queue *q, int64_t op_id, json_t *list, struct dr_err *err)
 {
     static const char sql[] = "SELECT text FROM notes WHERE op_id=? ORDER BY id DESC LIMIT 100";
-    struct queue_statement *st = NULL;
-    bool has_row = true;
-    (void)pthread_mutex_lock(&q->r_mutex);
-    enum dr_code rc = dr_q_bind(&q->r, &st, err, sql, "i", op_id);
-    while (rc == DR_OK && has_row) {
-        rc = dr_q_step(st, &has_row, err);
-        if (rc == DR_OK && has_row) {
-            rc = dr_json_add(list, json_string(dr_q_text(st, 0)), err);
-        }
-    }
-    dr_q_reset(st);
-    (void)pthread_mutex_unlock(&q->r_mutex);
-    return rc;
+    return dr_q_each(&q->r, take_text, list, err, sql, "i", op_id);
+}
+
+enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool is_only_undo, json_t *list,
+                               struct dr_err *err)
+{
+    static const char sql[] =
+        "SELECT text FROM notes WHERE code IN (?2, ?3) AND op_id IN (SELECT id FROM operations"
+        " WHERE id=?1 UNION ALL SELECT id FROM operations WHERE parent_id=?1 AND parent_id>0)"
+        " GROUP BY text ORDER BY min(id) LIMIT 100";
+    return dr_q_each(&q->r, take_text, list, err, sql, "iss", op_id, undo_warning,
+                     is_only_undo ? undo_warning : code_names[DR_NOTE_WARNING]);
 }
