@@ -236,6 +236,9 @@ static void print_details(const struct dr_finding *f, struct dr_str *out)
         const char *separator = "    ";
         json_object_foreach(json_array_get(f->details, i), key, value)
         {
+            if (json_is_null(value) || (json_is_string(value) && json_string_length(value) == 0)) {
+                continue;
+            }
             char *text = json_is_string(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY);
             dr_str_addf(out, "%s%s=%s", separator, key,
                         json_is_string(value) ? json_string_value(value) : text);

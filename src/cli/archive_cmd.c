@@ -162,10 +162,9 @@ static enum dr_code add_line(struct segments *all, json_t *archive, dr_wall_ms u
     }
     dr_str_addf(&line, "%5lld  ", dr_json_get_integer(archive, "operation"));
     dr_cli_add_visible(json_object_get(archive, "target"), &line);
-    dr_str_addf(&line, "%*s %-14s %8llu %10s %8llu %15s  %s%s",
+    dr_str_addf(&line, "%*s %-20s %10s %11s  %s%s",
                 line.len < TARGET_UPTO ? (int)(TARGET_UPTO - line.len) : 0, "",
-                dr_json_get_text(archive, "status"), (unsigned long long)s->files,
-                dr_human_bytes(s->bytes, bytes, sizeof bytes), (unsigned long long)s->frames,
+                dr_json_get_text(archive, "status"), dr_human_bytes(s->bytes, bytes, sizeof bytes),
                 dr_human_count(s->items, items, sizeof items),
                 dr_show_when(until, when, sizeof when), remark(s));
     if (s->is_stranger) {
@@ -296,8 +295,8 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
     if (c->is_json) {
         all.list = json_array();
     } else {
-        (void)printf("%5s  %-24s %-14s %8s %10s %8s %15s  %s\n", "OP", "TARGET", "STATUS",
-                     "SEGMENTS", "BYTES", "FRAMES", "RECORDS", "KEPT UNTIL");
+        (void)printf("%5s  %-24s %-20s %10s %11s  %s\n", "OP", "TARGET", "STATUS", "SIZE",
+                     "RECORDS", "KEPT UNTIL");
     }
     DR_AUTO(json) json_t *list = all.list;
     DR_AUTO(json) json_t *uids = json_object();
@@ -367,7 +366,7 @@ static enum dr_code count_expiry(void *arg, const struct dr_op *op, uint64_t byt
     if (failure != NULL && x->failure.code == DR_OK) {
         x->failure = *failure;
     }
-    x->count += failure == NULL && (bytes > 0 || !op->is_archive_expired);
+    x->count += failure == NULL && (bytes > 0 || !(op->is_archive_expired || op->is_irreversible));
     x->bytes += bytes;
     return DR_OK;
 }
@@ -427,7 +426,11 @@ enum dr_code dr_cli_archive_expire(struct dr_cli *c, int *exit_out, struct dr_er
             json_pack("{s:I, s:I}", "archives", (json_int_t)x.count, "bytes", (json_int_t)x.bytes),
             err);
     }
-    (void)printf("%llu archives removed, %s\n", (unsigned long long)x.count,
-                 dr_human_bytes(x.bytes, bytes, sizeof bytes));
+    if (x.count == 0) {
+        (void)printf("no archive to remove\n");
+    } else {
+        (void)printf("%llu archive%s removed, %s\n", (unsigned long long)x.count,
+                     x.count == 1 ? "" : "s", dr_human_bytes(x.bytes, bytes, sizeof bytes));
+    }
     return DR_OK;
 }

@@ -304,6 +304,11 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     } else if (op->is_atomic || !dr_show_has_count(op) ||
                (op->archive_until == 0 && !op->is_irreversible)) {
         (void)snprintf(what, sizeof what, "This undoes %s of %s.", op->kind, op->target);
+    } else if (op->items_undone > 0) {
+        (void)snprintf(what, sizeof what,
+                       "This puts back what is missing now of %s, even if your application has "
+                       "deleted it since the last rollback; --dry-run counts it.",
+                       name_items(op, summary, op->items_done, count));
     } else {
         (void)snprintf(what, sizeof what, "This puts back %s.",
                        name_items(op, summary, op->items_done, count));

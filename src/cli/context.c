@@ -186,7 +186,7 @@ bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer)
     return !c->is_json && c->queue != NULL &&
            dr_queue_op(c->queue, dr_json_get_integer(answer, "operation"), &op, NULL) == DR_OK &&
            dr_show_is_interrupted(c->queue, &op) &&
-           json_object_set_new(answer, "status", json_string(DR_SHOW_INTERRUPTED)) == 0;
+           json_object_set_new(answer, "status", json_string(dr_show_status(c->queue, &op))) == 0;
 }
 
 struct dr_cli_reason dr_cli_reason(const struct dr_cli *c)

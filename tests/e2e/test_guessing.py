@@ -137,6 +137,8 @@ GUESSES = {
     "rollback latest": "last ", "rollback HEAD": "last ", "redis purge --url x 'x*'": "--match",
     "legal-hold add h user_id=2": "--where", "policy add": "policy suggest", "--version --data d": "drover version",
     "redis purge --key k": "--keys-from", "redis purge --prefix k": "PREFIX*", "archive find id>3": "--filter",
+    "sql purge --count 5": "--dry-run", "redis scan": "--dry-run", "redis purge --exclude x": "--except",
+    "policy delete p": "policy pause",
     "sql purge x": "help sql purge",  # wording: a command
     "archive expire 1 -n": "archive list", "subject finalize 1 -n": "subject list", "rollback": "OP"}
 
@@ -410,6 +412,51 @@ def a_warning_survives_yes_and_quiet(s):
         same(s.run(PURGE, "id = 7", "-y", *words).stderr.count(warning), 1, words)
 
 
+def a_warning_that_arises_during_the_run_is_shown_at_its_end(s):
+    s.write_policy()
+    s.sql("CREATE TABLE evidence AS SELECT 4 AS account")
+    s.run(f"legal-hold add four --url sqlite:{s.folder}/app.db --table evidence --note case --where", "account = 4")
+    s.sql("ALTER TABLE evidence RENAME COLUMN account TO client")
+    assert "four" in s.run(PURGE, "id = 100", "-y", "--quiet").stderr
+    assert "four" not in s.run("rollback 1 -y --quiet").stderr
+    assert "four" in s.run("policy run old --quiet").stderr
+
+
+def a_killed_operation_can_be_paused_and_stopped(s):
+    for number, (command, status) in enumerate((("pause", "paused"), ("stop", "stopped")), 1):
+        s.interrupt()
+        left = s.rows()
+        said = s.run(f"{command} {number}").stderr
+        assert "drover run" not in said and (f"drover rollback {number}" in said) == (command == "stop"), said
+        same((s.json(f"status {number}")["status"], s.rows()), (status, left))
+        s.run(f"rollback {number} -y")
+        same(s.rows(), 300)
+
+
+def an_interrupted_or_repeated_rollback_is_called_that(s):
+    s.run(PURGE, "id <= 200", "-y", "--batch-max", "10")
+    s.run("rollback 1 -y", code=KILLED, DROVER_FAULT="restore.after@2=kill")
+    for command in "status", "status 1", "explain 1", "report 1", "archive list":
+        assert "rollback interrupted" in s.run(command).stdout, command  # wording: a status
+    assert "put back" in s.run("rollback 1 -y").stderr  # wording: it tells the two endings apart
+    s.sql("DELETE FROM events WHERE id = 1")
+    said = s.answer("events", "rollback 1")
+    assert "--dry-run" in said and "rows put back" not in said and s.rows() == 300, said
+
+
+def a_dropped_table_ends_with_its_rows_and_has_no_archive(s):
+    said = s.run("sql purge --url sqlite:app.db --table events --mode drop --irreversible -y").stderr
+    assert "300 rows" in said and "drover rollback" not in said, said
+    same(s.json("archive expire 1 -y"), {"archives": 0, "bytes": 0})
+
+
+def idle_plans_and_restores_are_brief(s):
+    shown = s.run(PURGE, "id < 0", "-n").stdout
+    assert "0 rows" in shown and not re.search("STRATEGY|steps|rollback", shown), shown
+    s.run(PURGE, "id < 9", "-y")
+    same(["STAGE" in s.run(f"restore 1 id=4 -n {words}").stdout for words in ("", "--verbose")], [False, True])
+
+
 def an_interrupted_operation_is_called_that(s):
     def check(status):
         for view in s.json("status 1"), s.json("report 1"):
@@ -586,6 +633,18 @@ def rows_that_were_put_back_and_deleted_again_are_not_overdue(s):
     same(s.json("policy list")["policies"][0]["oldest_overdue"], None)
 
 
+def a_restore_does_not_hide_a_row_that_runs_leave_behind(s):
+    s.write_policy()
+    s.sql("UPDATE events SET at = '2000-01-01 00:00:00' WHERE id = 1")
+    for _ in range(2):
+        s.run("policy run old")
+        s.sql("INSERT INTO events (id, at) VALUES (1, '2000-01-01 00:00:00')")
+    same(s.json("policy runs")["runs"][0]["cause"], "left_over")
+    s.run("restore 1 id=2 --into copy -y")
+    [policy] = s.json("policy list")["policies"]
+    same((policy["state"], policy["oldest_overdue"]), ("suspended", "2000-01-01T00:00:00.000Z"))
+
+
 def a_policys_times_have_their_zone(s):
     s.write_policy(timezone="Asia/Tokyo")
     assert "Asia/Tokyo" in s.run("policy plan").stdout
@@ -682,6 +741,9 @@ CASES = {function.__name__: function for function in (
     rows_that_were_put_back_and_deleted_again_are_not_overdue, a_search_that_cannot_match_says_why,
     a_setting_of_speed_is_led_to_its_place, equal_misfits_give_their_reason_once,
     a_move_names_its_table_and_a_family_hides_its_steps, a_policys_times_have_their_zone,
+    a_restore_does_not_hide_a_row_that_runs_leave_behind, a_warning_that_arises_during_the_run_is_shown_at_its_end,
+    a_killed_operation_can_be_paused_and_stopped, an_interrupted_or_repeated_rollback_is_called_that,
+    a_dropped_table_ends_with_its_rows_and_has_no_archive, idle_plans_and_restores_are_brief,
     a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back, the_progress_line_ends_with_the_last_state,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,

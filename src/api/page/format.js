@@ -89,6 +89,7 @@ export function amount(op) {
   const {total} = op.progress;
   const done = isUndo && !op.atomic ? op.items.undone : op.progress.done;
   const part = total && total !== done ? `${count(done)} of ${count(total)}` : count(done);
+  if (op.irreversible && !op.atomic && !op.items.estimated && !op.items.done) return `${count(op.steps.processed)} of ${count(op.steps.total)} steps done`;
   if (op.atomic && (isUndo || !op.items.estimated)) return `${part} steps ${isUndo ? 'undone' : 'done'}`;
   return `${part} ${itemsWord(total || done, op)} ${isUndo ? 'put back' : wordsOf(op).done}`;
 }

@@ -315,10 +315,10 @@ static enum dr_code tell_all(struct telling *t, struct dr_err *err)
     tell_state(t);
     tell_worker(t);
     dr_show_family(t->q, t->op, t->out);
-    const char *cut = dr_show_is_interrupted(t->q, t->op) ? "Interrupted in" : NULL;
-    DR_TRY(tell_steps(t, DR_S_LEASED, cut != NULL ? cut : "Now:", NOW_SHOWN, false, err));
-    DR_TRY(tell_steps(t, DR_S_UNDOING, cut != NULL ? cut : "Now putting back:", NOW_SHOWN, false,
-                      err));
+    const bool is_cut = dr_show_is_interrupted(t->q, t->op);
+    DR_TRY(tell_steps(t, DR_S_LEASED, is_cut ? "Interrupted in" : "Now:", NOW_SHOWN, false, err));
+    DR_TRY(tell_steps(t, DR_S_UNDOING, is_cut ? "Interrupted while undoing" : "Now undoing",
+                      NOW_SHOWN, false, err));
     if (!is_over) {
         tell_limits(t);
         tell_disk(t);

@@ -125,7 +125,10 @@ bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op)
 
 const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)
 {
-    return dr_show_is_interrupted(q, op) ? DR_SHOW_INTERRUPTED : dr_op_status_name(op->status);
+    if (!dr_show_is_interrupted(q, op)) {
+        return dr_op_status_name(op->status);
+    }
+    return op->wish == DR_WISH_ROLLBACK ? "rollback " DR_SHOW_INTERRUPTED : DR_SHOW_INTERRUPTED;
 }
 
 const char *dr_show_step_status(enum dr_step_status status)
@@ -473,7 +476,7 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
 
 void dr_show_op_head(dr_wall_ms now, struct dr_str *out)
 {
-    dr_str_addf(out, "%5s  %-16s %-17s %-24s %6s %15s%s\n", "OP", "STATUS", "KIND", "TARGET",
+    dr_str_addf(out, "%5s  %-20s %-17s %-24s %6s %11s%s\n", "OP", "STATUS", "KIND", "TARGET",
                 "DONE", "ITEMS", now != 0 ? "  AGE" : "");
 }
 
@@ -482,7 +485,7 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
     char percent[COUNT_BYTES];
     char text[COUNT_BYTES];
     show_percent(op, percent, sizeof percent);
-    dr_str_addf(out, "%5lld  %-16s %-17s %-24s %6s %15s", (long long)op->id, dr_show_status(q, op),
+    dr_str_addf(out, "%5lld  %-20s %-17s %-24s %6s %11s", (long long)op->id, dr_show_status(q, op),
                 op->kind, op->target, percent,
                 dr_show_has_count(op) ? dr_human_count(op->items_done, text, sizeof text) : "-");
     if (now != 0) {

@@ -102,6 +102,10 @@ static void add_time(const struct dr_plan *p, struct dr_str *out)
 static void add_undo(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_request *r = p->request;
+    if (r->source_op != 0) {
+        dr_str_add(out, "undo: none; nothing is overwritten or deleted\n");
+        return;
+    }
     if (r->irreversible) {
         dr_str_add(out, dr_json_get_integer(r->json, "hold_until") > r->planned_at
                             ? "undo: possible with drover rollback until the hold ends; "
@@ -119,8 +123,7 @@ bool dr_plan_has_brief(const struct dr_plan *p)
     if (r->erasure != NULL || p->is_told_by_scope) { /* an erasure's details are its places */
         return p->step_count > 0;
     }
-    return p->part_count > 0 && p->step_count > 0 && !p->is_atomic && !r->has_hold &&
-           r->source_op == 0 && p->print_details == NULL;
+    return p->part_count > 0 && !p->is_atomic && !r->has_hold && p->print_details == NULL;
 }
 
 void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
@@ -145,6 +148,10 @@ void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str
         plan_print_parts(p, false, out);
     } else if (p->part_count == 1 && p->part[0]->warning != NULL) {
         plan_print_line(out, "warning: ", p->part[0]->warning);
+    }
+    if (p->step_count == 0) {
+        dr_str_add(out, "nothing due, so nothing to do\n");
+        return;
     }
     if (p->is_told_by_scope) { /* no part tells what has to be read */
         dr_str_addc(out, '\n');

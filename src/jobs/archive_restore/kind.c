@@ -18,6 +18,7 @@ static const struct dr_option options[] = {
     {"dry-run", NULL, "show what would come back and what would not; write nothing",
      .type = DR_OPT_FLAG},
     DR_OPTION_SAMPLE,
+    DR_OPTION_VERBOSE,
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64,
      .key = "max_items"},
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"},
