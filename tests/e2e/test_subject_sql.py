@@ -59,19 +59,26 @@ def refers(column, table, rule=""):
 def a_dry_rollback_expects_the_parents_of_other_parts(s):
     s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE clubs (id int PRIMARY KEY);
-        CREATE TABLE cards (id int PRIMARY KEY, member int NOT NULL, email varchar(40), {refers("member", "members")});
+        CREATE TABLE cards (id int PRIMARY KEY, member int NOT NULL, email varchar(40), club int,
+                            {refers("member", "members")}, {refers("club", "clubs")});
         CREATE TABLE stamps (id int PRIMARY KEY, card int NOT NULL, {refers("card", "cards")});
         CREATE TABLE seats (id int PRIMARY KEY, club int NOT NULL, email varchar(40), {refers("club", "clubs")});
-        INSERT INTO members VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1);
-        INSERT INTO cards SELECT id, id, email FROM members; INSERT INTO stamps SELECT id, id FROM cards;
+        INSERT INTO members VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1), (2), (3);
+        INSERT INTO cards SELECT id, id, email, id + 1 FROM members; INSERT INTO stamps SELECT id, id FROM cards;
         INSERT INTO seats SELECT id, 1, email FROM members WHERE id = 1;""")
     s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in ("members", "cards", "seats")),
                 "[email]")
     s.erase_and_undo(["email=a@x"], {"members": "2", "cards": "2", "stamps": "2", "seats": ""})
     s.subject("erase", "email=a@x", "--yes")
-    s.sql("DELETE FROM clubs;")
+    s.sql("DELETE FROM clubs WHERE id = 1;")
     preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
     assert (preview["items"]["undone"], preview["items"]["misfits"]) == (3, 1), preview
+    s.sql("DELETE FROM clubs WHERE id = 2;")
+    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    if s.kind == "postgres":  # it names only the first key that fails
+        assert any("cards" in one.get("warning", "") for one in preview["differences"]), preview
+    else:
+        assert preview["items"]["misfits"] == 3, preview
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)

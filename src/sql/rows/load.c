@@ -255,8 +255,12 @@ static void write_all(struct sql_run *r, bool mutes)
     struct sql_list items = sql_rows_order(r, true);
     if (items.count > 0) {
         struct sql_watch *relatives = sql_rows_watch_relatives(r);
+        bool expects_parents = r->load->expects_parents;
+        for (const struct sql_target *t = r->target; is_target(r, t); t++) {
+            expects_parents |= dr_sql_lacks_parents(r->load->restore, t->table);
+        }
         r->checks_itself =
-            mutes || (r->x.dialect == DR_SQL_MARIADB && (r->has_rings || r->expects_parents));
+            mutes || (r->x.dialect == DR_SQL_MARIADB && (r->has_rings || expects_parents));
         prepare_constraints(r, mutes);
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             t->needs_reading = t->obstacle == NULL && !is_certain(r, t);
@@ -369,42 +373,6 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
     }
 }
 
-bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table)
-{
-    bool lacks = false;
-    const bool may_lack = restore != NULL && restore->parents != NULL && table != NULL;
-    if (may_lack && table->is_partitioned) { /* its partitions may have keys of their own */
-        const char *name;
-        const json_t *is_absent;
-        json_object_foreach(restore->parents, name, is_absent)
-        {
-            lacks |= json_is_true(is_absent);
-        }
-    }
-    for (uint32_t i = 0; may_lack && !lacks && i < table->foreign_key_count; i++) {
-        const struct dr_sql_foreign_key *key = &table->foreign_key[i];
-        DR_AUTO(free) char *name = dr_asprintf("%s.%s", key->parent_schema, key->parent_table);
-        lacks = dr_json_get_flag(restore->parents, name);
-    }
-    return lacks;
-}
-
-static void note_parents(struct sql_run *r, const struct sql_target *t)
-{
-    json_t *parents = r->load->restore != NULL ? r->load->restore->parents : NULL;
-    bool is_written = false;
-    bool is_assumed = false;
-    for (size_t i = 0; parents != NULL && i < t->item_count; i++) {
-        is_written |= t->item[i].state == SQL_WRITTEN;
-        is_assumed |= t->item[i].state == SQL_ASSUMED;
-    }
-    if (is_written || is_assumed) {
-        const char *name = dr_sql_format(&r->x, "%s.%s", t->table->schema, t->table->name);
-        is_assumed |= dr_json_get_flag(parents, name);
-        (void)json_object_set_new(parents, name, json_boolean(is_assumed));
-    }
-}
-
 /* The position of the column; shape->column_count if there is none. */
 static uint32_t find_column(const struct dr_sql_shape *shape, const json_t *name)
 {
@@ -463,14 +431,12 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
     sql_rows_run_init(r, loader, load);
     sql_rows_begin_call(loader);
     r->is_writing = is_writing;
-    r->expects_parents = load->expects_parents;
     bool has_rows = mode_of(r) != DR_RESTORE_COMPARE;
     r->target = sql_rows_alloc(r, load->part_count, sizeof *r->target);
     for (struct sql_target *t = r->target; is_target(r, t); t++) {
         t->part = &load->part[t - r->target];
         dr_sql_clear_mentions(t->part, load->restore);
         sql_rows_fit(r, t, has_rows && purpose != TO_LOOK);
-        r->expects_parents |= dr_sql_lacks_parents(load->restore, t->table);
         if (!is_writing && t->compared.count > 0) {
             t->obstacle = NULL;
             t->has_dropped = false;
@@ -495,7 +461,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
         }
         for (struct sql_target *t = r->target; is_target(r, t); t++) {
             give_results(r, t, tries_again);
-            note_parents(r, t);
+            sql_rows_note_parents(r, t);
         }
     }
     struct dr_sql_load muted = *load;

@@ -114,7 +114,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
         differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
     }
     if (is_undo && has_rows) {
-        r->expects_parents = dr_sql_lacks_parents(restore, m->target.table);
+        m->options.parents = restore == NULL ? NULL : restore->parents;
         const struct dr_sql_part archived = {
             .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
         dr_sql_clear_mentions(&archived, restore);

@@ -144,9 +144,8 @@ struct sql_run {
 
     struct sql_target *target; /* one for each part */
     uint64_t packet_bytes;
-    bool is_muted;        /* triggers are off */
-    bool checks_itself;   /* the server does not check foreign keys, so reading back does */
-    bool expects_parents; /* as the load says, or from another part of the operation */
+    bool is_muted;      /* triggers are off */
+    bool checks_itself; /* the server does not check foreign keys, so reading back does */
     bool has_links, has_text_links, has_rings;
     bool is_feed_off;
     bool fires_by_choice; /* triggers could be off, but make up for those of the purge */
@@ -156,6 +155,16 @@ struct sql_run {
     const char *scan_end;          /* what follows their condition, or NULL */
     struct dr_sql_table *referred; /* while rows are removed: their table with its children */
 };
+
+/* ---- absent.c ---- */
+
+/* `restore` may be NULL. */
+bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key);
+/* Whether a row that this foreign key has refused would have its parent in the rollback. Warns if
+ * other keys may refuse it then. */
+bool sql_rows_excuse_orphan(struct sql_run *r, const struct sql_target *t, const char *key_name);
+/* Notes that the table gets rows back. */
+void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
 
 /* ---- run.c ---- */
 

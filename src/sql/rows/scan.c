@@ -71,8 +71,10 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
             add_unique_check(r, t, i);
         }
     }
-    for (uint32_t i = 0; !r->expects_parents && i < table->foreign_key_count; i++) {
-        add_parent_check(r, table, i);
+    for (uint32_t i = 0; !r->load->expects_parents && i < table->foreign_key_count; i++) {
+        if (!sql_rows_lacks_parent(r->load->restore, &table->foreign_key[i])) {
+            add_parent_check(r, table, i);
+        }
     }
     dr_str_add(&r->x.text, " ELSE 0 END");
 }

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The parents that a dry run has left out, because another part of the operation would put them
+ * back (`parents` in struct dr_restore). Runs on the loader's thread. */
+#include <string.h>
+
+#include "base/json_build.h"
+#include "sql/rows/rows_private.h"
+
+static json_t *parents_of(const struct dr_restore *restore)
+{
+    return restore != NULL ? restore->parents : NULL;
+}
+
+bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key)
+{
+    if (parents_of(restore) == NULL) {
+        return false;
+    }
+    DR_AUTO(free) char *name = dr_asprintf("%s.%s", key->parent_schema, key->parent_table);
+    return dr_json_get_flag(restore->parents, name);
+}
+
+bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table)
+{
+    bool lacks = false;
+    if (table != NULL && table->is_partitioned) { /* its partitions may have keys of their own */
+        const char *name;
+        const json_t *is_absent;
+        json_object_foreach(parents_of(restore), name, is_absent)
+        {
+            lacks |= json_is_true(is_absent);
+        }
+    }
+    for (uint32_t i = 0; table != NULL && !lacks && i < table->foreign_key_count; i++) {
+        lacks = sql_rows_lacks_parent(restore, &table->foreign_key[i]);
+    }
+    return lacks;
+}
+
+bool sql_rows_excuse_orphan(struct sql_run *r, const struct sql_target *t, const char *key_name)
+{
+    const struct dr_restore *restore = r->load->restore;
+    bool is_named = false;
+    bool has_untried = false;
+    if (!dr_sql_lacks_parents(restore, t->table)) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->table->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
+        const bool lacks = sql_rows_lacks_parent(restore, key);
+        if (strcmp(key->name, key_name) == 0) {
+            if (!lacks) {
+                return false;
+            }
+            is_named = true;
+        }
+        has_untried |= !lacks;
+    }
+    if ((has_untried || !is_named) && sql_rows_ok(r)) { /* the server names only one key */
+        r->x.rc = dr_restore_warn(restore, t->shown, NULL,
+                                  dr_sql_format(&r->x,
+                                                "%s: some rows need a parent that another part "
+                                                "puts back, so their other foreign keys were not "
+                                                "tried",
+                                                t->shown),
+                                  &r->err);
+    }
+    return true;
+}
+
+void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t)
+{
+    json_t *parents = parents_of(r->load->restore);
+    bool is_written = false;
+    bool is_assumed = false;
+    for (size_t i = 0; parents != NULL && i < t->item_count; i++) {
+        is_written |= t->item[i].state == SQL_WRITTEN;
+        is_assumed |= t->item[i].state == SQL_ASSUMED;
+    }
+    if (is_written || is_assumed) {
+        const char *name = dr_sql_format(&r->x, "%s.%s", t->table->schema, t->table->name);
+        is_assumed |= dr_json_get_flag(parents, name);
+        (void)json_object_set_new(parents, name, json_boolean(is_assumed));
+    }
+}
