@@ -302,7 +302,8 @@ enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, const char *
 #define OF_OP "lineage IN (SELECT lineage FROM policy_runs WHERE op_id=?1)"
     static const char suspend[] =
         "UPDATE policies SET halt='" DR_HALT_ROLLBACK "', halt_by=?2, halt_reason=?3, halt_at=?4,"
-        " measured_at=?4," /* what is put back was not left over by a run */
+        /* What is put back was not left over by a run. */
+        " measured_at=CASE WHEN overdue_since=0 THEN ?4 ELSE measured_at END,"
         " version=" NEXT_VERSION " WHERE " OF_OP;
     static const char audit[] = "INSERT INTO audit(op_id, at, by, what) SELECT 0, ?4, ?2, 'policy '"
                                 " || name || ' suspended: ' || ?3 FROM policies WHERE " OF_OP;
