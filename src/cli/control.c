@@ -7,7 +7,7 @@
 #include "cli/cli_private.h"
 #include "engine/custody/mark.h"
 
-enum { HOLDER_BYTES = 256 };
+enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
 
 static bool is_halting(const struct dr_op *op)
 {
@@ -34,7 +34,12 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
                    dr_show_status(c->queue, &op),
                    dr_show_is_interrupted(c->queue, &op) ? "another run has the data folder" : what,
                    c->served != NULL && !dr_queue_is_shared(c->queue) ? "the daemon" : holder);
-    } else if (dr_op_status_is_resting(op.status) || is_halting(&op)) {
+    } else if (is_halting(&op)) {
+        dr_cli_say(c,
+                   "operation %lld is %s; it does no more work, but ends only when a process next "
+                   "works on this state",
+                   (long long)op_id, dr_op_status_name(op.status));
+    } else if (dr_op_status_is_resting(op.status)) {
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_op_status_name(op.status));
     } else {
         dr_cli_say(c, "operation %lld is %s", (long long)op_id, dr_show_status(c->queue, &op));
@@ -46,12 +51,32 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
     return DR_OK;
 }
 
+/* Only a run or a rollback finds out what became of it. `op` is from before the stop. */
+static void warn_of_last_batch(const struct dr_cli *c, const struct dr_op *op)
+{
+    char undo[UNDO_BYTES] = "";
+    const bool is_open = op->count[DR_S_UNKNOWN] > 0 ||
+                         (op->count[DR_S_LEASED] > 0 && dr_show_is_interrupted(c->queue, op));
+    if (!is_open || op->is_atomic || op->source_op != 0) {
+        return;
+    }
+    if (!op->is_irreversible) {
+        (void)snprintf(undo, sizeof undo, "; drover rollback %lld puts that back too",
+                       (long long)op->id);
+    }
+    dr_cli_warn("an interrupted batch may have %s more than is counted%s",
+                dr_kinds_words(op->kind)->done, undo);
+}
+
 static enum dr_code wish_and_show(struct dr_cli *c, enum dr_wish wish, const char *what,
                                   struct dr_err *err)
 {
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_custody_wish(c->queue, op.id, wish, c->who, dr_cli_reason(c).text, err));
+    if (wish == DR_WISH_STOP) {
+        warn_of_last_batch(c, &op);
+    }
     return show_after(c, op.id, what, err);
 }
 

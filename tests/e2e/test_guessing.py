@@ -433,6 +433,23 @@ def a_killed_operation_can_be_paused_and_stopped(s):
         same(s.rows(), 300)
 
 
+def a_stop_tells_of_a_batch_that_is_not_counted(s):
+    s.run(PURGE, "id <= 200", "-y", "--batch-max", "10", code=KILLED, DROVER_FAULT="erase.after@1=kill")
+    assert "drover rollback 1" in s.run("stop 1 --quiet").stderr
+    same((s.json("status 1")["items"]["done"], s.rows()), (0, 290))
+    s.run("rollback 1 -y")
+    same(s.rows(), 300)
+
+
+def a_repeated_rollback_leaves_out_a_warning_that_is_over(s):
+    s.run(PURGE, "id <= 20", "-y", "--dest", "sqlite:app.db", "--into", "past")
+    s.sql("ALTER TABLE past RENAME TO away")
+    assert "warning: " in s.run("rollback 1 -y --quiet").stderr
+    assert "warning: " in s.run("rollback 1 -y --quiet").stderr
+    s.sql("ALTER TABLE away RENAME TO past")
+    same((s.run("rollback 1 -y --quiet").stderr, s.sql("SELECT * FROM past")), ("", []))
+
+
 def an_interrupted_or_repeated_rollback_is_called_that(s):
     s.run(PURGE, "id <= 200", "-y", "--batch-max", "10")
     s.run("rollback 1 -y", code=KILLED, DROVER_FAULT="restore.after@2=kill")
@@ -643,6 +660,9 @@ def a_restore_does_not_hide_a_row_that_runs_leave_behind(s):
     s.run("restore 1 id=2 --into copy -y")
     [policy] = s.json("policy list")["policies"]
     same((policy["state"], policy["oldest_overdue"]), ("suspended", "2000-01-01T00:00:00.000Z"))
+    s.run("policy resume old")
+    s.run("policy run old")
+    same(s.json("policy list")["policies"][0]["oldest_overdue"], "2000-01-01T00:00:00.000Z")
 
 
 def a_policys_times_have_their_zone(s):
@@ -744,6 +764,7 @@ CASES = {function.__name__: function for function in (
     a_restore_does_not_hide_a_row_that_runs_leave_behind, a_warning_that_arises_during_the_run_is_shown_at_its_end,
     a_killed_operation_can_be_paused_and_stopped, an_interrupted_or_repeated_rollback_is_called_that,
     a_dropped_table_ends_with_its_rows_and_has_no_archive, idle_plans_and_restores_are_brief,
+    a_stop_tells_of_a_batch_that_is_not_counted, a_repeated_rollback_leaves_out_a_warning_that_is_over,
     a_rollback_promises_no_rows_that_are_gone, an_erasure_takes_a_yes_and_no_advice_for_purges)}
 for both in (quiet_tells_of_rows_that_stay_or_do_not_come_back, the_progress_line_ends_with_the_last_state,
              last_is_the_newest_operation_and_is_shown_first, the_table_as_typed_confirms_and_a_few_rows_take_a_yes,

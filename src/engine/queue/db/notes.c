@@ -16,7 +16,7 @@ struct note_work {
     const char *text;
 };
 
-/* The same sentence may be there without its code. A code is never taken away. */
+/* The same sentence may be there without its code. Writing it again never takes a code away. */
 static enum dr_code run_note(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char sql[] = "INSERT INTO notes(op_id, text, code) VALUES(?1,?2,?3)"
@@ -48,6 +48,12 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     }
     DR_TRY(dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code));
     return found != 0 ? DR_OK : dr_q_commit(q, run_note, &w, err);
+}
+
+enum dr_code dr_q_retire_warnings(struct dr_queue *q, int64_t op_id, struct dr_err *err)
+{
+    static const char sql[] = "UPDATE notes SET code='' WHERE op_id=? AND code=?";
+    return dr_q_run(&q->w, err, sql, "is", op_id, undo_warning);
 }
 
 static void take_text(struct queue_statement *st, void *list)

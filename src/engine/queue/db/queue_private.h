@@ -267,3 +267,5 @@ DR_MUST enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_
 /* For a rollback that has ended or is blocked. */
 DR_MUST enum dr_code dr_q_roll_back_again(struct dr_queue *q, const struct dr_op *op,
                                           const char *by, const char *reason, struct dr_err *err);
+/* The warnings of earlier rollbacks stay in the report, but are shown again only if they recur. */
+DR_MUST enum dr_code dr_q_retire_warnings(struct dr_queue *q, int64_t op_id, struct dr_err *err);

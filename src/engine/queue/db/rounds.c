@@ -63,6 +63,7 @@ enum dr_code dr_q_next_round(struct dr_queue *q, int64_t op_id, bool is_recheck,
     *is_begun_out = first > 0;
     DR_TRY(rc);
     DR_TRY(dr_q_run(&q->w, err, next, "iii", op_id, (int64_t)*is_begun_out, (int64_t)is_recheck));
+    DR_TRY(is_recheck ? DR_OK : dr_q_retire_warnings(q, op_id, err));
     if (*is_begun_out) {
         DR_TRY(repeat_steps(q, op_id, first, err));
     }
