@@ -66,8 +66,8 @@ def a_dry_rollback_expects_the_parents_of_other_parts(s):
         INSERT INTO members VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1), (2), (3);
         INSERT INTO cards SELECT id, id, email, id + 1 FROM members; INSERT INTO stamps SELECT id, id FROM cards;
         INSERT INTO seats SELECT id, 1, email FROM members WHERE id = 1;""")
-    s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in ("members", "cards", "seats")),
-                "[email]")
+    tables = "members", "cards", "seats"
+    s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in tables), "[email]")
     s.erase_and_undo(["email=a@x"], {"members": "2", "cards": "2", "stamps": "2", "seats": ""})
     s.subject("erase", "email=a@x", "--yes")
     s.sql("DELETE FROM clubs WHERE id = 1;")

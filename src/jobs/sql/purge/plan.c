@@ -54,7 +54,8 @@ static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, 
     return DR_OK;
 }
 
-static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c, struct dr_err *err)
+static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
+                              const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (c->selected != DR_EXTENT_COUNTED) {
         return dr_plan_guard_filter(p, c, "row", err);
@@ -75,11 +76,12 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c, 
             "%s: all %s rows would be masked; set \"whole_collection\": true if that is intended",
             p->target, dr_plan_count_text(p, c->rows_total));
     }
-    return dr_fail(
-        err, DR_REFUSED,
-        "%s: the expression selects all %s rows. If you mean that, set \"whole_collection\": true. "
-        "\"mode\": \"truncate\" or \"mode\": \"drop\" is faster, but keeps no archive",
-        p->target, dr_plan_count_text(p, c->rows_total));
+    return dr_fail(err, DR_REFUSED,
+                   "%s: the expression selects all %s rows. If you mean that, set "
+                   "\"whole_collection\": true. \"mode\": \"truncate\" or \"mode\": \"drop\" is "
+                   "faster, but keeps no archive%s%s",
+                   p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : "; ",
+                   f->advice == NULL ? "" : f->advice);
 }
 
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
@@ -267,7 +269,7 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
         return DR_OK;
     }
-    DR_TRY(guard_all(p, c, err));
+    DR_TRY(guard_all(p, c, f, err));
     if (is_all_dropped) {
         w->part.strategy = DR_BY_CHUNK_RANGE;
         w->part.why = "whole partitions are dropped; a walk takes what is written meanwhile";
