@@ -12,7 +12,7 @@ from tcp_proxy import Rule, TcpProxy
 import subject_owners  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 import subject_wide  # noqa: F401 (it registers its cases)
-from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, USAGE, case, run_cases, serving
+from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, SERVERS, USAGE, case, run_cases, serving
 
 
 class SubjectSite(Site):
@@ -55,20 +55,20 @@ def refers(column, table, rule=""):
     return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
 
 
-@case("postgres", "mariadb", long=ALL)
+@case("postgres", "mariadb", long=SERVERS)
 def a_dry_rollback_expects_the_parents_of_other_parts(s):
-    s.sql(f"""CREATE TABLE members (id int PRIMARY KEY, email varchar(40));
+    s.sql(f"""CREATE TABLE golfers (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE clubs (id int PRIMARY KEY);
-        CREATE TABLE cards (id int PRIMARY KEY, member int NOT NULL, email varchar(40), club int,
-                            {refers("member", "members")}, {refers("club", "clubs")});
+        CREATE TABLE cards (id int PRIMARY KEY, golfer int NOT NULL, email varchar(40), club int,
+                            {refers("golfer", "golfers")}, {refers("club", "clubs")});
         CREATE TABLE stamps (id int PRIMARY KEY, card int NOT NULL, {refers("card", "cards")});
         CREATE TABLE seats (id int PRIMARY KEY, club int NOT NULL, email varchar(40), {refers("club", "clubs")});
-        INSERT INTO members VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1), (2), (3);
-        INSERT INTO cards SELECT id, id, email, id + 1 FROM members; INSERT INTO stamps SELECT id, id FROM cards;
-        INSERT INTO seats SELECT id, 1, email FROM members WHERE id = 1;""")
-    tables = "members", "cards", "seats"
+        INSERT INTO golfers VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO clubs VALUES (1), (2), (3);
+        INSERT INTO cards SELECT id, id, email, id + 1 FROM golfers; INSERT INTO stamps SELECT id, id FROM cards;
+        INSERT INTO seats SELECT id, 1, email FROM golfers WHERE id = 1;""")
+    tables = "golfers", "cards", "seats"
     s.write_map("".join(f"\n  {table}: {{store: db, find: {{email: email}}}}" for table in tables), "[email]")
-    s.erase_and_undo(["email=a@x"], {"members": "2", "cards": "2", "stamps": "2", "seats": ""})
+    s.erase_and_undo(["email=a@x"], {"golfers": "2", "cards": "2", "stamps": "2", "seats": ""})
     s.subject("erase", "email=a@x", "--yes")
     s.sql("DELETE FROM clubs WHERE id = 1;")
     preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
