@@ -314,6 +314,7 @@ def a_partition_loses_what_its_table_has_lost(db):
             "ALTER TABLE {0} OWNER TO heir, ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL;")
     m.definition = sorted(line.replace(twin.table, m.table) for line in definition(db, twin.table))
     assert "SELECT for gone" in m.roll_back() and "SELECT for gone" in db.drover("report", "1")
+    assert "SELECT for gone" in db.drover("rollback", "1", "--yes", "--quiet")  # although it makes no partition
 
 
 @case("postgres")

@@ -164,7 +164,7 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
                            struct dr_step_report *report, struct dr_err *err)
 {
     *report = (struct dr_step_report){
-        .note = run->note, .note_code = run->note == NULL ? DR_NOTE_PLAIN : DR_NOTE_WARNING};
+        .note = run->note, .note_code = run->note == NULL ? DR_NOTE_PLAIN : DR_NOTE_LASTING};
     run->note = NULL;
     DR_TRY(dr_step_check_legal(run, err));
     DR_TRY(run->ops->batch(run, budget, report, err));

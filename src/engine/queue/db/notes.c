@@ -7,8 +7,10 @@ static const char *const code_names[] = {
     [DR_NOTE_PLAIN] = "",
     [DR_NOTE_KEYS_REWRITTEN] = "keys_rewritten",
     [DR_NOTE_WARNING] = "loss",
+    [DR_NOTE_LASTING] = "loss",
 };
 static const char undo_warning[] = "undo_loss";
+static const char undo_lasting[] = "undo_lasting";
 
 struct note_work {
     int64_t op_id;
@@ -41,10 +43,12 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
     struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
     int64_t found = 0;
-    if (code == DR_NOTE_WARNING) {
+    if (dr_note_is_warning(code)) {
         struct dr_op op;
         DR_TRY(dr_queue_op(q, op_id, &op, err));
-        w.code = op.wish == DR_WISH_ROLLBACK ? undo_warning : w.code;
+        if (op.wish == DR_WISH_ROLLBACK) {
+            w.code = code == DR_NOTE_LASTING ? undo_lasting : undo_warning;
+        }
     }
     DR_TRY(dr_q_int(&q->r, &found, 0, err, sql, "iss", op_id, text, w.code));
     return found != 0 ? DR_OK : dr_q_commit(q, run_note, &w, err);
@@ -71,9 +75,9 @@ enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool is_only_u
                                struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT text FROM notes WHERE code IN (?2, ?3) AND op_id IN (SELECT id FROM operations"
+        "SELECT text FROM notes WHERE code IN (?2, ?3, ?4) AND op_id IN (SELECT id FROM operations"
         " WHERE id=?1 UNION ALL SELECT id FROM operations WHERE parent_id=?1 AND parent_id>0)"
         " GROUP BY text ORDER BY min(id) LIMIT 100";
-    return dr_q_each(&q->r, take_text, list, err, sql, "iss", op_id, undo_warning,
+    return dr_q_each(&q->r, take_text, list, err, sql, "isss", op_id, undo_warning, undo_lasting,
                      is_only_undo ? undo_warning : code_names[DR_NOTE_WARNING]);
 }
