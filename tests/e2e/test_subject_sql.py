@@ -75,10 +75,33 @@ def a_dry_rollback_expects_the_parents_of_other_parts(s):
     assert (preview["items"]["undone"], preview["items"]["misfits"]) == (3, 1), preview
     s.sql("DELETE FROM clubs WHERE id = 2;")
     preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
-    if s.kind == "postgres":  # it names only the first key that fails
-        assert any("cards" in one.get("warning", "") for one in preview["differences"]), preview
-    else:
-        assert preview["items"]["misfits"] == 3, preview
+    assert "cards" in warned_of(preview), preview
+    assert s.kind == "postgres" or preview["items"]["misfits"] == 3, preview  # it names only the first key that fails
+
+
+def warned_of(preview):
+    return " ".join(one.get("warning", "") for one in preview["differences"])
+
+
+@case("postgres", "mariadb", long=SERVERS)
+def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
+    s.sql(f"""CREATE TABLE riders (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE bikes (id int PRIMARY KEY, rider int NOT NULL, email varchar(40), follows int,
+                            {refers("rider", "riders")}, {refers("follows", "bikes")});
+        CREATE TABLE fares (id int PRIMARY KEY, rider int, {refers("rider", "riders")});
+        INSERT INTO riders VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO bikes VALUES (1, 1, 'a@x', NULL);
+        INSERT INTO bikes VALUES (2, 2, 'b@x', 1), (3, 2, 'b@x', 1); INSERT INTO fares VALUES (1, 1), (2, 2);""")
+    s.write_map("""
+      riders: {store: db, find: {email: email}}
+      bikes: {store: db, find: {email: email}}
+      fares: {store: db, find: {rider: riders.id}, mask: {rider: null}}""", "[email]")
+    s.erase_and_undo(["email=a@x"], {"riders": "2", "bikes": "2 3", "fares": "1 2"})
+    s.subject("erase", "email=a@x", "--yes")
+    assert "fares" in warned_of(json.loads(s.drover("rollback", "1", "--dry-run", "--json")))
+    s.sql("ALTER TABLE bikes ADD CHECK (id <> 3 OR follows IS NULL);")
+    preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
+    s.drover("rollback", "1", "--yes", code=BLOCKED)
+    assert preview["items"]["misfits"] == s.items()["misfits"] == 1, preview
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)

@@ -37,34 +37,30 @@ bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_
     return lacks;
 }
 
+/* Only the parent's table is known, so the parent may also be gone for good. */
+void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t)
+{
+    DR_AUTO(free)
+    char *text = dr_asprintf("%s: the dry run assumes that another part puts back "
+                             "any row to which these rows refer",
+                             t->shown);
+    if (sql_rows_ok(r)) {
+        r->x.rc = dr_restore_warn(r->load->restore, t->shown, NULL, text, &r->err);
+    }
+}
+
 bool sql_rows_excuse_orphan(struct sql_run *r, const struct sql_target *t, const char *key_name)
 {
-    const struct dr_restore *restore = r->load->restore;
-    bool is_named = false;
-    bool has_untried = false;
-    if (!dr_sql_lacks_parents(restore, t->table)) {
+    if (!dr_sql_lacks_parents(r->load->restore, t->table)) {
         return false;
     }
     for (uint32_t i = 0; i < t->table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
-        const bool lacks = sql_rows_lacks_parent(restore, key);
-        if (strcmp(key->name, key_name) == 0) {
-            if (!lacks) {
-                return false;
-            }
-            is_named = true;
+        if (strcmp(key->name, key_name) == 0 && !sql_rows_lacks_parent(r->load->restore, key)) {
+            return false;
         }
-        has_untried |= !lacks;
     }
-    if ((has_untried || !is_named) && sql_rows_ok(r)) { /* the server names only one key */
-        r->x.rc = dr_restore_warn(restore, t->shown, NULL,
-                                  dr_sql_format(&r->x,
-                                                "%s: some rows need a parent that another part "
-                                                "puts back, so their other foreign keys were not "
-                                                "tried",
-                                                t->shown),
-                                  &r->err);
-    }
+    sql_rows_assume_parents(r, t);
     return true;
 }
 

@@ -113,8 +113,11 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     } else {
         differ(m, (struct dr_difference){.kind = DR_TABLE_MISSING});
     }
+    if (is_undo && restore != NULL) { /* after the fit, which also sees the other columns */
+        m->options.parents = restore->parents;
+        m->options.differences = restore->differences;
+    }
     if (is_undo && has_rows) {
-        m->options.parents = restore == NULL ? NULL : restore->parents;
         const struct dr_sql_part archived = {
             .shape = &b->shape, .row = b->row, .row_count = b->batch->count};
         dr_sql_clear_mentions(&archived, restore);

@@ -85,8 +85,6 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
     struct sql_target t = m->target;
     const size_t count = m->row == NULL ? 0 : m->batch->batch->count;
     const struct sql_effects *e = &sql_rows_read_triggers(r, t.known)->update;
-    m->options.differences =
-        m->batch->range->restore == NULL ? NULL : m->batch->range->restore->differences;
     sql_rows_report_effects(r, &t, e, e, "");
     sql_mask_read(m, written, true);
     t.item = sql_rows_alloc(r, count, sizeof *t.item);

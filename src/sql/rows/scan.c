@@ -72,7 +72,9 @@ static void add_violation(struct sql_run *r, const struct sql_target *t)
         }
     }
     for (uint32_t i = 0; !r->load->expects_parents && i < table->foreign_key_count; i++) {
-        if (!sql_rows_lacks_parent(r->load->restore, &table->foreign_key[i])) {
+        if (sql_rows_lacks_parent(r->load->restore, &table->foreign_key[i])) {
+            sql_rows_assume_parents(r, t);
+        } else {
             add_parent_check(r, table, i);
         }
     }

@@ -170,6 +170,19 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
                : (struct dr_reject){DR_REJECT_REFUSED, NULL, "the table refuses its reference"};
 }
 
+/* Whether the UPDATE was refused only for a parent that the dry run has left out, because it waits
+ * for another part. If so, forgets the failure. */
+static bool excuse_orphan(const struct undoing *u)
+{
+    if (!family_is_refusal(u->db) || dr_sqldb_refusal(u->db->server).kind != DR_REFUSAL_PARENT ||
+        !dr_sql_lacks_parents(&u->restorer->restore, u->place.table)) {
+        return false;
+    }
+    (void)family_result(u->db, NULL);
+    dr_sql_exec(&u->db->x, "ROLLBACK TO SAVEPOINT reset");
+    return true;
+}
+
 /* Gives all rows their old values, or changes none and sets the first one's reject. A
  * dry run cannot write a reference to a parent that it has not kept. */
 static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_t count)
@@ -181,15 +194,17 @@ static bool update(const struct undoing *u, struct dr_sql_row *const *row, size_
     dr_sql_exec(&db->x, "SAVEPOINT reset");
     const char *rows = locate(u, row, count);
     write_texts(u, row, count, &t);
-    if (family_has_assumed_parent(u->restorer, u->section, row[0]) ||
-        dr_sql_lacks_parents(&u->restorer->restore, u->place.table)) {
-        back = count_where(u, rows, dr_str_text(&t.is_unchanged));
-    } else {
+    bool is_assumed = family_has_assumed_parent(u->restorer, u->section, row[0]);
+    if (!is_assumed) {
         updated =
             family_change(db, u->place.table, DR_SQL_ON_UPDATE,
                           dr_sql_format(&db->x, "%s %s SET %s", db->x.syntax->update, own_rows(u),
                                         dr_str_text(&t.set)),
                           dr_sql_format(&db->x, "(%s)%s", rows, dr_str_text(&t.is_unchanged)));
+        is_assumed = count == 1 && excuse_orphan(u); /* a server stops at the first refused row */
+    }
+    if (is_assumed) {
+        back = count_where(u, rows, dr_str_text(&t.is_unchanged));
     }
     back += count_where(u, rows, dr_str_text(&t.is_back));
     bool is_done = family_ok(db) && back == count;
