@@ -269,11 +269,6 @@ static json_t *steps_json(const struct dr_op *op)
     return j;
 }
 
-static enum dr_code add_child_id(void *arg, const struct dr_op *child, struct dr_err *err)
-{
-    return dr_json_add(arg, json_integer(child->id), err);
-}
-
 /* `details` are from dr_queue_details, or NULL. */
 static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json_t *details)
 {
@@ -308,7 +303,7 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "steps", steps_json(op));
     dr_json_put(&j, "parent", op->parent_id != 0 ? json_integer(op->parent_id) : json_null());
     const bool has_failed =
-        op->has_children && dr_each_child(q, op->id, add_child_id, children, &ignored) != DR_OK;
+        op->has_children && dr_child_ids(q, op->id, children, &ignored) != DR_OK;
     dr_json_put(&j, "children", children);
     if (has_failed || dr_cause_add_json(q, op, j, &ignored) != DR_OK) {
         json_decref(j);

@@ -122,6 +122,16 @@ enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
     return DR_OK;
 }
 
+static enum dr_code add_id(void *ids, const struct dr_op *child, struct dr_err *err)
+{
+    return dr_json_add(ids, json_integer(child->id), err);
+}
+
+enum dr_code dr_child_ids(struct dr_queue *q, int64_t parent_id, json_t *ids, struct dr_err *err)
+{
+    return dr_each_child(q, parent_id, add_id, ids, err);
+}
+
 enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err)
 {
     return op->has_children

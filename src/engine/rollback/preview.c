@@ -280,17 +280,12 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     return rc;
 }
 
-static enum dr_code add_child_id(void *ids, const struct dr_op *child, struct dr_err *err)
-{
-    return dr_json_add(ids, json_integer(child->id), err);
-}
-
 /* In the rollback's order, newest first. What one child has written is gone for the next. */
 static enum dr_code try_children(struct preview *p, struct dr_err *err)
 {
     struct dr_queue *q = p->rollback->queue;
     DR_AUTO(json) json_t *ids = json_array();
-    DR_TRY(dr_each_child(q, p->rollback->op.id, add_child_id, ids, err));
+    DR_TRY(dr_child_ids(q, p->rollback->op.id, ids, err));
     p->undo.restore.parents = json_object();
     for (size_t i = json_array_size(ids); i-- > 0;) {
         struct dr_op child;
