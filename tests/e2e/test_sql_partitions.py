@@ -313,7 +313,9 @@ def a_partition_loses_what_its_table_has_lost(db):
             "REVOKE SELECT, UPDATE ON {0} FROM gone, PUBLIC; REVOKE GRANT OPTION FOR SELECT ON {0} FROM kept;"
             "ALTER TABLE {0} OWNER TO heir, ENABLE ROW LEVEL SECURITY, REPLICA IDENTITY FULL;")
     m.definition = sorted(line.replace(twin.table, m.table) for line in definition(db, twin.table))
-    assert "SELECT for gone" in m.roll_back() and "SELECT for gone" in db.drover("report", "1")
+    db.drover("rollback", "1", "--yes", code=KILLED, fault="restore.before=kill")
+    warnings = [line for line in m.roll_back().splitlines() if "SELECT for gone" in line]
+    assert len(warnings) == 2 and "SELECT for gone" in db.drover("report", "1"), warnings
     assert "SELECT for gone" in db.drover("rollback", "1", "--yes", "--quiet")  # although it makes no partition
 
 

@@ -537,10 +537,6 @@ enum dr_note_code {
     DR_NOTE_WARNING,        /* also shown when the command ends */
     DR_NOTE_LASTING,        /* such a warning, which a repeated rollback would not find again */
 };
-static inline bool dr_note_is_warning(enum dr_note_code code)
-{
-    return code == DR_NOTE_WARNING || code == DR_NOTE_LASTING;
-}
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
 DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
                                    const char *text, struct dr_err *err);

@@ -439,9 +439,11 @@ enum dr_code dr_step_remake_partition(struct dr_step_run *run, struct dr_err *er
         dr_fault_mark("partition.remade");
         DR_TRY(rc);
     }
-    if (difference.code != DR_OK) {
-        run->note = dr_arena_printf(run->arena, "partition %s is not back as it was: %.300s",
-                                    run->partition_ops->name(run->partition), difference.msg);
+    if (difference.code != DR_OK && run->env->queue != NULL) { /* no later try will see it */
+        const char *text =
+            dr_arena_printf(run->arena, "partition %s is not back as it was: %.300s",
+                            run->partition_ops->name(run->partition), difference.msg);
+        DR_TRY(dr_queue_note(run->env->queue, undo->op_id, DR_NOTE_LASTING, text, err));
     }
     run->awaits_partition = !is_writing && run->partition_state != DR_PARTITION_ATTACHED;
     return DR_OK;

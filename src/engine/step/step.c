@@ -163,9 +163,7 @@ static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                            struct dr_step_report *report, struct dr_err *err)
 {
-    *report = (struct dr_step_report){
-        .note = run->note, .note_code = run->note == NULL ? DR_NOTE_PLAIN : DR_NOTE_LASTING};
-    run->note = NULL;
+    *report = (struct dr_step_report){0};
     DR_TRY(dr_step_check_legal(run, err));
     DR_TRY(run->ops->batch(run, budget, report, err));
     enum dr_code rc = DR_OK;

@@ -101,7 +101,6 @@ struct dr_step_run {
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
     uint64_t left_out_count;
-    const char *note; /* a warning for the next report */
     /* a whole partition */
     const struct dr_partition_ops *partition_ops;
     struct dr_partition *partition;

@@ -61,7 +61,7 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
     }
     if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {
         DR_TRY(dr_queue_note(
-            d->env->queue, d->lease->op_id, DR_NOTE_LASTING,
+            d->env->queue, d->lease->op_id, DR_NOTE_WARNING,
             "most rows of an interrupted batch were still there, so it counts as not committed; "
             "a rollback brings back those that were missing only with --undo-later",
             err));

@@ -323,7 +323,7 @@ static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
         DR_TRY(begin_source_step(x, step_id, err));
     }
     DR_TRY(dr_step_batch(x->run, budget, &frame, err));
-    if (dr_note_is_warning(frame.note_code)) {
+    if (frame.note_code == DR_NOTE_WARNING) {
         DR_TRY(dr_queue_note(x->context->queue, x->op_id, frame.note_code, frame.note, err));
     }
     note_progress(x, report);

@@ -43,7 +43,7 @@ enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code 
     static const char sql[] = "SELECT 1 FROM notes WHERE op_id=? AND text=? AND ? IN ('', code)";
     struct note_work w = {.op_id = op_id, .code = code_names[code], .text = text};
     int64_t found = 0;
-    if (dr_note_is_warning(code)) {
+    if (code == DR_NOTE_WARNING || code == DR_NOTE_LASTING) {
         struct dr_op op;
         DR_TRY(dr_queue_op(q, op_id, &op, err));
         if (op.wish == DR_WISH_ROLLBACK) {
