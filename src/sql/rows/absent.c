@@ -49,18 +49,18 @@ void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t)
     }
 }
 
-bool sql_rows_excuse_orphan(struct sql_run *r, const struct sql_target *t, const char *key_name)
+bool dr_sql_awaits_parent(const struct dr_restore *restore, const struct dr_sql_table *table,
+                          const char *key_name)
 {
-    if (!dr_sql_lacks_parents(r->load->restore, t->table)) {
+    if (!dr_sql_lacks_parents(restore, table)) {
         return false;
     }
-    for (uint32_t i = 0; i < t->table->foreign_key_count; i++) {
-        const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
-        if (strcmp(key->name, key_name) == 0 && !sql_rows_lacks_parent(r->load->restore, key)) {
+    for (uint32_t i = 0; i < table->foreign_key_count; i++) {
+        const struct dr_sql_foreign_key *key = &table->foreign_key[i];
+        if (strcmp(key->name, key_name) == 0 && !sql_rows_lacks_parent(restore, key)) {
             return false;
         }
     }
-    sql_rows_assume_parents(r, t);
     return true;
 }
 

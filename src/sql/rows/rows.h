@@ -99,6 +99,9 @@ struct dr_sql_part {
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
 /* Whether a dry run has left out rows to which this table may refer. Both may be NULL. */
 bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table);
+/* Whether that may be why this foreign key has refused a row. */
+bool dr_sql_awaits_parent(const struct dr_restore *restore, const struct dr_sql_table *table,
+                          const char *key_name);
 
 struct dr_sql_load {
     /* Best with parents first. Rows may refer to each other in any order and in cycles, within a

@@ -162,9 +162,6 @@ struct sql_run {
 bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key);
 /* Warns that a foreign key of the table is not tried. */
 void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t);
-/* Whether a row that this foreign key has refused may have its parent in the rollback. Warns if so.
- */
-bool sql_rows_excuse_orphan(struct sql_run *r, const struct sql_target *t, const char *key_name);
 /* Notes that the table gets rows back. */
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
 

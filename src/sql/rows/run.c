@@ -336,9 +336,12 @@ void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item)
     const struct sql_pair *p = kind == DR_REFUSAL_VALUE ? find_retyped(item->target, name) : NULL;
     if (p != NULL) {
         sql_rows_reject_altered(r, item, p);
-    } else if (kind == DR_REFUSAL_PARENT &&
-               (r->load->expects_parents || sql_rows_excuse_orphan(r, item->target, name))) {
+    } else if (kind == DR_REFUSAL_PARENT && r->load->expects_parents) {
         item->state = SQL_ASSUMED;
+    } else if (kind == DR_REFUSAL_PARENT &&
+               dr_sql_awaits_parent(r->load->restore, item->target->table, name)) {
+        item->state = SQL_ASSUMED;
+        sql_rows_assume_parents(r, item->target);
     } else {
         sql_rows_reject(item, reasons[kind].cause,
                         name[0] == '\0'

@@ -174,8 +174,12 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
  * for another part. If so, forgets the failure. */
 static bool excuse_orphan(const struct undoing *u)
 {
-    if (!family_is_refusal(u->db) || dr_sqldb_refusal(u->db->server).kind != DR_REFUSAL_PARENT ||
-        !dr_sql_lacks_parents(&u->restorer->restore, u->place.table)) {
+    if (!family_is_refusal(u->db)) {
+        return false;
+    }
+    const struct dr_sqldb_refusal refusal = dr_sqldb_refusal(u->db->server);
+    if (refusal.kind != DR_REFUSAL_PARENT ||
+        !dr_sql_awaits_parent(&u->restorer->restore, u->place.table, refusal.name)) {
         return false;
     }
     (void)family_result(u->db, NULL);
