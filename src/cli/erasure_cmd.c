@@ -181,16 +181,24 @@ static enum dr_code finalize_one(struct dr_cli *c, json_t *list, struct dr_err *
 {
     char what[WHAT_BYTES];
     char when[WHEN_BYTES];
+    char items[DR_SHOW_ITEMS_BYTES];
     struct dr_erasure e = {0};
     struct dr_op op;
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_queue_erasure(c->queue, op.id, &e, err));
     DR_TRY(dr_erasure_check_final(c->queue, &e, err));
-    if (e.state == DR_ERASURE_DONE && !e.is_closing && e.final_at > dr_queue_now(c->queue)) {
+    const bool is_early = !e.is_closing && e.final_at > dr_queue_now(c->queue);
+    if (e.state == DR_ERASURE_DONE && is_early) {
         (void)snprintf(what, sizeof what,
                        "Erasure %lld can be rolled back until %s; this destroys its keys now, and "
                        "cannot be undone.",
                        (long long)op.id, dr_show_when(e.final_at, when, sizeof when));
+        DR_TRY(dr_cli_confirm(c, what, op.target, err));
+    } else if (e.state == DR_ERASURE_ROLLED_BACK && is_early && dr_show_not_restored(&op) > 0) {
+        (void)snprintf(what, sizeof what,
+                       "The archives of erasure %lld have %s that its rollback did not put back; "
+                       "this destroys them now, and cannot be undone.",
+                       (long long)op.id, dr_show_items(&op, dr_show_not_restored(&op), items));
         DR_TRY(dr_cli_confirm(c, what, op.target, err));
     }
     c->place = DR_AT_DATA;

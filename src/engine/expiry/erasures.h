@@ -22,8 +22,8 @@ bool dr_erasure_is_overdue(const struct dr_erasure *e, dr_wall_ms now);
 
 /* {"operation", "state", "status", "people", "received_at", "due_at", "done_at", "final_at",
  * "overdue", "waits_because", "held", "caveat"}. `status` is the operation's, `final_at` lies ahead
- * while it is done, and `caveat` is the certificate's result if something of the people may remain.
- * NULL on a failure. */
+ * while it is done, and `caveat` is the certificate's result if something of the people may remain,
+ * or tells what a rollback has left out. NULL on a failure. */
 json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e);
 /* An array of those, newest first. With `identity`, such as {"email": "ann@example.com"}, only the
  * erasures of that person. */

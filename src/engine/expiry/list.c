@@ -46,6 +46,12 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     const json_int_t held = dr_json_get_integer(facts, "held");
     json_t *caveat =
         held > 0 || !dr_json_get_flag(facts, "verified") ? json_object_get(facts, "result") : NULL;
+    char items[DR_SHOW_ITEMS_BYTES];
+    caveat = has_op && e->state == DR_ERASURE_ROLLED_BACK && dr_show_not_restored(&op) > 0
+                 ? json_sprintf("%s did not come back%s",
+                                dr_show_items(&op, dr_show_not_restored(&op), items),
+                                e->is_closed ? ", and the archives are gone" : "")
+                 : json_incref(caveat);
     json_t *j = json_object();
     dr_json_put(&j, "operation", e->op_id != 0 ? json_integer(e->op_id) : json_null());
     dr_json_put(&j, "state", json_string(dr_erasure_state_name(e->state)));
@@ -58,7 +64,7 @@ json_t *dr_erasure_json(struct dr_queue *q, const struct dr_erasure *e)
     dr_json_put(&j, "overdue", json_boolean(dr_erasure_is_overdue(e, dr_queue_now(q))));
     dr_json_put(&j, "waits_because", is_waiting ? dr_show_text_json(why.msg) : json_null());
     dr_json_put(&j, "held", json_integer(held));
-    dr_json_put(&j, "caveat", caveat != NULL ? json_incref(caveat) : json_null());
+    dr_json_put(&j, "caveat", caveat != NULL ? caveat : json_null());
     return j;
 }
 
