@@ -105,6 +105,50 @@ def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
+def a_rollback_links_nothing_to_a_strangers_row(s):
+    s.sql(f"""CREATE TABLE guests (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE flats (id int PRIMARY KEY, street varchar(20) UNIQUE);
+        CREATE TABLE stays (id int PRIMARY KEY, guest int, flat int, {refers("guest", "guests")},
+                            {refers("flat", "flats")});
+        CREATE TABLE leases (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE rents (id int PRIMARY KEY, email varchar(40), lease int NOT NULL, {refers("lease", "leases")});
+        CREATE TABLE dues (id int PRIMARY KEY, rent int NOT NULL, {refers("rent", "rents")});
+        INSERT INTO guests VALUES (1, 'a@x'); INSERT INTO flats VALUES (1, 'one'), (2, 'two');
+        INSERT INTO stays SELECT id, 1, id FROM flats; INSERT INTO leases SELECT id, 'a@x' FROM flats;
+        INSERT INTO rents SELECT id, email, id FROM leases; INSERT INTO dues SELECT id, id FROM rents;""")
+    s.write_map("""
+      guests: {store: db, find: {email: email}}
+      stays: {store: db, find: {guest: guests.id}, mask: {guest: null, flat: null}}
+      flats: {store: db, find: {id: stays.flat}}
+      leases: {store: db, find: {email: email}}
+      rents: {store: db, find: {email: email}}""", "[email]")
+    tables = "flats", "stays", "leases", "rents", "dues"
+    before = [s.rows(table) for table in tables]
+    s.subject("erase", "email=a@x", "--yes")
+
+    def roll_back(code):
+        preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=code))["items"]
+        s.drover("rollback", "1", "--yes", code=code)
+        counts = [s.items()[name] for name in ("undone", "conflicts", "misfits")]
+        assert counts == [preview[name] for name in ("undone", "conflicts", "misfits")], (counts, preview)
+        return counts
+
+    s.sql("INSERT INTO flats VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
+    assert roll_back(0) == [6, 5, 0]
+    assert s.rows("stays", "flat = 1") == s.rows("rents", "lease = 1") == []
+    assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
+    assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
+    s.sql("DELETE FROM leases WHERE id = 1;")
+    if s.kind != "sqlite":  # whose foreign keys are not enforced
+        s.sql("UPDATE flats SET id = 3, street = 'one' WHERE id = 1;")
+        assert roll_back(BLOCKED) == [9, 1, 1]
+    s.sql("DELETE FROM flats WHERE id <> 2;")
+    assert roll_back(0) == [11, 0, 0]
+    assert [s.rows(table) for table in tables] == before
+    s.drover("subject", "finalize", "1")
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def equal_means_equal_in_every_collation(s):
     loose = " COLLATE NOCASE" if s.kind == "sqlite" else ""
     s.sql(f"""CREATE TABLE names (id int PRIMARY KEY, email varchar(40){loose}, code varchar(9));

@@ -14,6 +14,7 @@
 #include "engine/step/step.h"
 #include "engine/undo/conflicts.h"
 #include "engine/undo/later.h"
+#include "engine/undo/lost.h"
 
 enum { LINES_MAX = 1000, HEALTH_WAIT_MS = 1000, HEALTH_WAITS_MAX = 60 };
 
@@ -28,6 +29,7 @@ struct preview {
     dr_mono_ms healthy_until;
     json_t *compared; /* the names of collections, as keys */
     json_t *causes, *lines;
+    json_t *lost; /* with parts: for dr_restore.lost, by the store's URL */
 };
 
 static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
@@ -59,6 +61,9 @@ static void take_lines(void *arg, const struct dr_str *lines)
         json_int_t items =
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
+        if (p->lost != NULL) {
+            dr_lost_add(json_object_get(p->lost, p->rollback->op.store_url), line);
+        }
         if (json_array_size(p->lines) < LINES_MAX) {
             dr_json_push(&p->lines, json_incref(line));
         }
@@ -242,6 +247,7 @@ static void fini(struct preview *p)
     json_decref(p->compared);
     json_decref(p->causes);
     json_decref(p->lines);
+    json_decref(p->lost);
 }
 
 static enum dr_code try_child(struct preview *p, const struct dr_op *child, struct dr_err *err)
@@ -267,6 +273,11 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     p->rollback = &r;
     p->undo.op_id = child->id;
     p->undo.restore.fit = facts.fit;
+    if (json_object_get(p->lost, child->store_url) == NULL) {
+        (void)json_object_set_new_nocheck(p->lost, child->store_url, json_object());
+    }
+    json_decref(p->undo.restore.lost);
+    p->undo.restore.lost = json_deep_copy(json_object_get(p->lost, child->store_url));
     if (rc == DR_OK) {
         dr_layout_create(&p->env.layout);
         rc = try_steps(p, err);
@@ -287,6 +298,7 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     DR_AUTO(json) json_t *ids = json_array();
     DR_TRY(dr_child_ids(q, p->rollback->op.id, ids, err));
     p->undo.restore.parents = json_object();
+    p->lost = json_object();
     for (size_t i = json_array_size(ids); i-- > 0;) {
         struct dr_op child;
         const char *table;

@@ -251,7 +251,9 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             continue;
         }
         c->fate[dr_reject_fate(reject->cause)]++;
-        dr_undo_list(undo, run->lease->mark.undo_position, table, reject);
+        DR_AUTO(json)
+        json_t *more = run->spec.range.mask != NULL ? json_pack("{s:b}", "masked", true) : NULL;
+        dr_undo_list_with(undo, run->lease->mark.undo_position, table, reject, more);
     }
     return DR_OK;
 }

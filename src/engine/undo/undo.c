@@ -38,7 +38,8 @@ void dr_undo_fini(struct dr_undo *u)
     dr_later_destroy(u->later);
     u->later = NULL;
     json_decref(u->restore.mentions);
-    u->restore.mentions = NULL;
+    json_decref(u->restore.lost);
+    u->restore.mentions = u->restore.lost = NULL;
 }
 
 void dr_undo_discard(struct dr_undo *u)

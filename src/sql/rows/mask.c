@@ -115,6 +115,7 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
     }
     if (is_undo && restore != NULL) { /* after the fit, which also sees the other columns */
         m->options.parents = restore->parents;
+        m->options.lost = restore->lost;
         m->options.differences = restore->differences;
     }
     if (is_undo && has_rows) {

@@ -321,8 +321,33 @@ static bool write_some(struct masking *m, struct sql_list items)
     return false;
 }
 
+/* Rejects the items whose undo would refer to a row that did not come back. Returns the others. */
+static struct sql_list refuse_orphans(struct masking *m, struct sql_list items)
+{
+    struct sql_run *r = &m->run;
+    struct sql_list left = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
+    struct dr_value *value = sql_rows_alloc(r, m->target.pair_count, sizeof *value);
+    for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
+        struct sql_item *item = items.at[n];
+        memcpy(value, item->value, m->target.pair_count * sizeof *value);
+        for (uint32_t i = 0; i < m->count; i++) {
+            value[m->column[i].pair] = sql_mask_row(item)->cell[i].wanted;
+        }
+        sql_rows_refuse_orphan(r, item, value);
+        left.at[left.count] = item;
+        left.count += item->state != SQL_REJECTED;
+    }
+    return left;
+}
+
 void sql_mask_write(struct masking *m, struct sql_list items)
 {
+    if (sql_rows_has_lost(&m->run)) {
+        items = refuse_orphans(m, items);
+        if (items.count == 0) {
+            return;
+        }
+    }
     if (m->target.table->has_deferrable) {
         dr_sql_command(&m->run.x, "SET CONSTRAINTS ALL IMMEDIATE");
     }

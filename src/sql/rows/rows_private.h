@@ -156,12 +156,20 @@ struct sql_run {
     struct dr_sql_table *referred; /* while rows are removed: their table with its children */
 };
 
+/* ---- shape.c ---- */
+
+/* As it stands in dr_sql_row_key. */
+json_t *sql_rows_show_value(const struct dr_sql_column *c, struct dr_value v);
+
 /* ---- absent.c ---- */
 
 /* `restore` may be NULL. */
 bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key);
 /* Warns that a foreign key of the table is not tried. */
 void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t);
+bool sql_rows_has_lost(const struct sql_run *r);
+/* Rejects the item if these values, one for each pair, refer to a row in restore->lost. */
+void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value);
 /* Notes that the table gets rows back. */
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
 

@@ -171,7 +171,7 @@ void dr_sql_row_decode(const struct dr_sql_shape *shape, const void *data, size_
 }
 
 /* Text in another character set is shown as text if it is plain ASCII. */
-static json_t *show_value(const struct dr_sql_column *c, struct dr_value v)
+json_t *sql_rows_show_value(const struct dr_sql_column *c, struct dr_value v)
 {
     bool is_ascii = v.type == DR_V_BLOB && c->charset != NULL;
     v.len = v.len > SHOWN_BYTES_MAX ? SHOWN_BYTES_MAX : v.len;
@@ -192,7 +192,8 @@ const char *dr_sql_row_key(const struct dr_sql_shape *shape, const struct dr_val
     DR_AUTO(json) json_t *key = json_object();
     for (uint32_t i = 0; value != NULL && i < count; i++) {
         uint32_t at = shape->key.count > 0 ? shape->key.at[i] : i;
-        dr_json_put(&key, shape->column[at].name, show_value(&shape->column[at], value[at]));
+        dr_json_put(&key, shape->column[at].name,
+                    sql_rows_show_value(&shape->column[at], value[at]));
     }
     DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text_in_order(key);
     return text == NULL ? NULL : dr_arena_strdup(a, text);
