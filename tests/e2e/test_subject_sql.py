@@ -148,6 +148,21 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     s.drover("subject", "finalize", "1")
 
 
+@case("postgres", long=ALL)
+def a_mask_that_writes_no_reference_is_undone_without_its_parent(s):
+    s.sql(f"""CREATE TABLE clients (id int PRIMARY KEY, email varchar(40) UNIQUE);
+        CREATE TABLE quotes (id int PRIMARY KEY, client int, name varchar(9),
+                             {refers("client", "clients", "ON DELETE SET NULL")});
+        INSERT INTO clients VALUES (1, 'a@x'); INSERT INTO quotes VALUES (1, 1, 'Ann');""")
+    s.write_map("""
+      clients: {store: db, find: {email: email}}
+      quotes: {store: db, find: {client: clients.id}, mask: {name: null}}""", "[email]")
+    s.subject("erase", "email=a@x", "--yes")
+    s.sql("INSERT INTO clients VALUES (2, 'a@x');")
+    s.drover("rollback", "1", "--yes")
+    assert s.rows("quotes", "client IS NULL", columns="name") == ["Ann"]
+
+
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def equal_means_equal_in_every_collation(s):
     loose = " COLLATE NOCASE" if s.kind == "sqlite" else ""

@@ -223,6 +223,15 @@ static bool is_settled(const struct dr_step_run *run, const struct dr_item *item
            ((is_conflict || guess != DR_ARCHIVE_DELETED) && dr_seen_has(&run->seen, item));
 }
 
+/* A masked row is still in its table, so others may refer to it (engine/undo/lost.h). */
+static void list_reject(const struct dr_step_run *run, const char *table,
+                        const struct dr_reject *reject)
+{
+    DR_AUTO(json)
+    json_t *more = run->spec.range.mask != NULL ? json_pack("{s:b}", "masked", true) : NULL;
+    dr_undo_list_with(run->env->undo, run->lease->mark.undo_position, table, reject, more);
+}
+
 static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct counts *c,
                                   struct dr_err *err)
 {
@@ -251,9 +260,7 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             continue;
         }
         c->fate[dr_reject_fate(reject->cause)]++;
-        DR_AUTO(json)
-        json_t *more = run->spec.range.mask != NULL ? json_pack("{s:b}", "masked", true) : NULL;
-        dr_undo_list_with(undo, run->lease->mark.undo_position, table, reject, more);
+        list_reject(run, table, reject);
     }
     return DR_OK;
 }
@@ -403,7 +410,7 @@ static enum dr_code count_withheld(struct dr_step_run *run, const struct withhel
     for (uint64_t i = 0; i < w->count; i++) {
         const struct dr_reject *reject = w->item[i].reject;
         if (reject != NULL && dr_reject_fate(reject->cause) == DR_FATE_CONFLICT) {
-            dr_undo_list(undo, position, range.collection, reject);
+            list_reject(run, range.collection, reject);
             c->fate[DR_FATE_CONFLICT]++;
             missing--;
         }

@@ -70,9 +70,11 @@ bool sql_rows_has_lost(const struct sql_run *r)
     return r->load->restore != NULL && json_object_size(r->load->restore->lost) > 0;
 }
 
-/* The member of `lost` for the row to which the values refer by this key, or NULL. */
+/* The member of `lost` for the row to which the values refer by this key, if any of those is
+ * written; or NULL. */
 static const json_t *find_lost(const json_t *lost, const struct sql_target *t,
-                               const struct dr_sql_foreign_key *key, const struct dr_value *value)
+                               const struct dr_sql_foreign_key *key, const struct dr_value *value,
+                               const bool *is_written)
 {
     DR_AUTO(free) char *name = dr_asprintf("%s.%s", key->parent_schema, key->parent_table);
     const json_t *by_whole_name = json_object_get(lost, name);
@@ -81,27 +83,32 @@ static const json_t *find_lost(const json_t *lost, const struct sql_target *t,
         return NULL;
     }
     DR_AUTO(json) json_t *parent = json_object();
+    bool is_any_written = is_written == NULL;
     for (uint32_t k = 0; k < key->columns.count; k++) {
         for (uint32_t i = 0; i < t->pair_count; i++) {
             if (t->pair[i].to == &t->table->column[key->columns.at[k]]) {
                 dr_json_put(&parent, key->parent_column[k],
                             sql_rows_show_value(t->pair[i].from, value[i]));
+                is_any_written = is_any_written || is_written[i];
             }
         }
     }
-    DR_AUTO(free) char *text = parent == NULL ? NULL : dr_json_text(parent);
+    if (parent == NULL || !is_any_written) {
+        return NULL;
+    }
+    DR_AUTO(free) char *text = dr_json_text(parent);
     const json_t *found = json_object_get(by_whole_name, text);
     return found != NULL ? found : json_object_get(by_table, text);
 }
 
-/* A parent that is merely missing is refused as its server would; SQLite's keys are not enforced.
- */
-void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value)
+/* On SQLite, whose keys are not enforced, a row may come back without its parent. */
+void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value,
+                            const bool *is_written)
 {
     const struct sql_target *t = item->target;
     for (uint32_t i = 0; item->state != SQL_REJECTED && i < t->table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
-        const json_t *is_taken = find_lost(r->load->restore->lost, t, key, value);
+        const json_t *is_taken = find_lost(r->load->restore->lost, t, key, value, is_written);
         if (json_is_true(is_taken)) {
             sql_rows_reject(item, DR_REJECT_PARENT_CONFLICT,
                             dr_sql_format(&r->x, "another row has the key of its parent in %s",

@@ -255,7 +255,7 @@ static void refuse_orphans(struct sql_run *r)
     for (struct sql_target *t = r->target; sql_rows_has_lost(r) && is_target(r, t); t++) {
         for (size_t i = 0; t->obstacle == NULL && i < t->item_count; i++) {
             if (t->item[i].state == SQL_TODO) {
-                sql_rows_refuse_orphan(r, &t->item[i], t->item[i].row->value);
+                sql_rows_refuse_orphan(r, &t->item[i], t->item[i].row->value, NULL);
             }
         }
     }

@@ -327,13 +327,16 @@ static struct sql_list refuse_orphans(struct masking *m, struct sql_list items)
     struct sql_run *r = &m->run;
     struct sql_list left = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
     struct dr_value *value = sql_rows_alloc(r, m->target.pair_count, sizeof *value);
+    bool *is_written = sql_rows_alloc(r, m->target.pair_count, sizeof *is_written);
     for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
         struct sql_item *item = items.at[n];
         memcpy(value, item->value, m->target.pair_count * sizeof *value);
         for (uint32_t i = 0; i < m->count; i++) {
-            value[m->column[i].pair] = sql_mask_row(item)->cell[i].wanted;
+            const struct masked_cell *cell = &sql_mask_row(item)->cell[i];
+            value[m->column[i].pair] = cell->wanted;
+            is_written[m->column[i].pair] = dr_value_compare(&cell->wanted, &cell->now) != 0;
         }
-        sql_rows_refuse_orphan(r, item, value);
+        sql_rows_refuse_orphan(r, item, value, is_written);
         left.at[left.count] = item;
         left.count += item->state != SQL_REJECTED;
     }
