@@ -142,6 +142,9 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     if s.kind != "sqlite":  # whose foreign keys are not enforced
         s.sql("UPDATE flats SET id = 3, street = 'one' WHERE id = 1;")
         assert roll_back(BLOCKED) == [9, 1, 1]
+        s.sql("UPDATE guests SET email = 'stranger';")  # of a stay's two parents, the one in conflict decides
+        assert json.loads(s.drover("rollback", "1", "--dry-run", "--json"))["items"]["conflicts"] == 3
+        s.sql("UPDATE guests SET email = 'a@x';")
     s.sql("DELETE FROM flats WHERE id <> 2;")
     assert roll_back(0) == [11, 0, 0]
     assert [s.rows(table) for table in tables] == before

@@ -101,23 +101,27 @@ static const json_t *find_lost(const json_t *lost, const struct sql_target *t,
     return found != NULL ? found : json_object_get(by_table, text);
 }
 
-/* On SQLite, whose keys are not enforced, a row may come back without its parent. */
+/* A conflict counts first, because mending the other parent would not help. On SQLite, whose keys
+ * are not enforced, a row may come back without its parent. */
 void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value,
                             const bool *is_written)
 {
     const struct sql_target *t = item->target;
-    for (uint32_t i = 0; item->state != SQL_REJECTED && i < t->table->foreign_key_count; i++) {
+    const char *missing = NULL;
+    for (uint32_t i = 0; i < t->table->foreign_key_count; i++) {
         const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
         const json_t *is_taken = find_lost(r->load->restore->lost, t, key, value, is_written);
         if (json_is_true(is_taken)) {
             sql_rows_reject(item, DR_REJECT_PARENT_CONFLICT,
                             dr_sql_format(&r->x, "another row has the key of its parent in %s",
                                           key->parent_table));
-        } else if (is_taken != NULL && r->x.dialect != DR_SQL_SQLITE) {
-            sql_rows_reject(
-                item, DR_REJECT_PARENT_MISFIT,
-                dr_sql_format(&r->x, "its parent in %s was not put back", key->parent_table));
+            return;
         }
+        missing = is_taken != NULL ? key->parent_table : missing;
+    }
+    if (missing != NULL && r->x.dialect != DR_SQL_SQLITE) {
+        sql_rows_reject(item, DR_REJECT_PARENT_MISFIT,
+                        dr_sql_format(&r->x, "its parent in %s was not put back", missing));
     }
 }
 
