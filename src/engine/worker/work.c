@@ -501,10 +501,13 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
         w->pool->control->is_shared && dr_runner_find(l->store_url, NULL) == NULL;
     dr_sqldb_set_fence(is_fenced ? &fence : NULL);
     dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
-    enum dr_code rc = l->is_undo && l->kind == DR_STEP_ERASE
-                          ? dr_lost_find(q, l->op_id, &undo.restore.lost, err)
-                          : DR_OK;
-    rc = rc == DR_OK ? run_in_store(w, l, &undo, err) : rc;
+    enum dr_code rc = DR_OK;
+    if (l->is_undo && l->kind == DR_STEP_ERASE) {
+        rc = dr_lost_find(q, l->op_id, &undo.restore.lost, err);
+    }
+    if (rc == DR_OK) {
+        rc = run_in_store(w, l, &undo, err);
+    }
     dr_sqldb_spare_use(false);
     dr_sqldb_set_fence(NULL);
     rc = note_warnings(q, l->op_id, undo.restore.differences, rc, err);
