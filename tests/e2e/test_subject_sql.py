@@ -86,19 +86,19 @@ def warned_of(preview):
 @case("postgres", "mariadb", long=SERVERS)
 def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
     s.sql(f"""CREATE TABLE riders (id int PRIMARY KEY, email varchar(40));
-        CREATE TABLE bikes (id int PRIMARY KEY, rider int NOT NULL, email varchar(40), follows int,
-                            {refers("rider", "riders")}, {refers("follows", "bikes")});
+        CREATE TABLE mopeds (id int PRIMARY KEY, rider int NOT NULL, email varchar(40), follows int,
+                            {refers("rider", "riders")}, {refers("follows", "mopeds")});
         CREATE TABLE fares (id int PRIMARY KEY, rider int, {refers("rider", "riders")});
-        INSERT INTO riders VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO bikes VALUES (1, 1, 'a@x', NULL);
-        INSERT INTO bikes VALUES (2, 2, 'b@x', 1), (3, 2, 'b@x', 1); INSERT INTO fares VALUES (1, 1), (2, 2);""")
+        INSERT INTO riders VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO mopeds VALUES (1, 1, 'a@x', NULL);
+        INSERT INTO mopeds VALUES (2, 2, 'b@x', 1), (3, 2, 'b@x', 1); INSERT INTO fares VALUES (1, 1), (2, 2);""")
     s.write_map("""
       riders: {store: db, find: {email: email}}
-      bikes: {store: db, find: {email: email}}
+      mopeds: {store: db, find: {email: email}}
       fares: {store: db, find: {rider: riders.id}, mask: {rider: null}}""", "[email]")
-    s.erase_and_undo(["email=a@x"], {"riders": "2", "bikes": "2 3", "fares": "1 2"})
+    s.erase_and_undo(["email=a@x"], {"riders": "2", "mopeds": "2 3", "fares": "1 2"})
     s.subject("erase", "email=a@x", "--yes")
     assert "fares" in warned_of(json.loads(s.drover("rollback", "1", "--dry-run", "--json")))
-    s.sql("ALTER TABLE bikes ADD CHECK (id <> 3 OR follows IS NULL);")
+    s.sql("ALTER TABLE mopeds ADD CHECK (id <> 3 OR follows IS NULL);")
     preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=BLOCKED))
     s.drover("rollback", "1", "--yes", code=BLOCKED)
     assert preview["items"]["misfits"] == s.items()["misfits"] == 1, preview
@@ -106,23 +106,23 @@ def a_dry_rollback_tries_references_that_were_cleared_or_masked(s):
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_rollback_links_nothing_to_a_strangers_row(s):
-    s.sql(f"""CREATE TABLE guests (id int PRIMARY KEY, email varchar(40));
-        CREATE TABLE flats (id int PRIMARY KEY, street varchar(20) UNIQUE);
-        CREATE TABLE stays (id int PRIMARY KEY, guest int, flat int, {refers("guest", "guests")},
-                            {refers("flat", "flats")});
+    s.sql(f"""CREATE TABLE campers (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE huts (id int PRIMARY KEY, street varchar(20) UNIQUE);
+        CREATE TABLE nights (id int PRIMARY KEY, camper int, hut int, {refers("camper", "campers")},
+                            {refers("hut", "huts")});
         CREATE TABLE leases (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE rents (id int PRIMARY KEY, email varchar(40), lease int NOT NULL, {refers("lease", "leases")});
         CREATE TABLE dues (id int PRIMARY KEY, rent int NOT NULL, {refers("rent", "rents")});
-        INSERT INTO guests VALUES (1, 'a@x'); INSERT INTO flats VALUES (1, 'one'), (2, 'two');
-        INSERT INTO stays SELECT id, 1, id FROM flats; INSERT INTO leases SELECT id, 'a@x' FROM flats;
+        INSERT INTO campers VALUES (1, 'a@x'); INSERT INTO huts VALUES (1, 'one'), (2, 'two');
+        INSERT INTO nights SELECT id, 1, id FROM huts; INSERT INTO leases SELECT id, 'a@x' FROM huts;
         INSERT INTO rents SELECT id, email, id FROM leases; INSERT INTO dues SELECT id, id FROM rents;""")
     s.write_map("""
-      guests: {store: db, find: {email: email}}
-      stays: {store: db, find: {guest: guests.id}, mask: {guest: null, flat: null}}
-      flats: {store: db, find: {id: stays.flat}}
+      campers: {store: db, find: {email: email}}
+      nights: {store: db, find: {camper: campers.id}, mask: {camper: null, hut: null}}
+      huts: {store: db, find: {id: nights.hut}}
       leases: {store: db, find: {email: email}}
       rents: {store: db, find: {email: email}}""", "[email]")
-    tables = "flats", "stays", "leases", "rents", "dues"
+    tables = "huts", "nights", "leases", "rents", "dues"
     before = [s.rows(table) for table in tables]
     s.subject("erase", "email=a@x", "--yes")
 
@@ -133,19 +133,19 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
         assert counts == [preview[name] for name in ("undone", "conflicts", "misfits")], (counts, preview)
         return counts
 
-    s.sql("INSERT INTO flats VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
+    s.sql("INSERT INTO huts VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
     assert roll_back(0) == [6, 5, 0]
-    assert s.rows("stays", "flat = 1") == s.rows("rents", "lease = 1") == []
+    assert s.rows("nights", "hut = 1") == s.rows("rents", "lease = 1") == []
     assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
     assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
     s.sql("DELETE FROM leases WHERE id = 1;")
     if s.kind != "sqlite":  # whose foreign keys are not enforced
-        s.sql("UPDATE flats SET id = 3, street = 'one' WHERE id = 1;")
+        s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
         assert roll_back(BLOCKED) == [9, 1, 1]
-        s.sql("UPDATE guests SET email = 'stranger';")  # of a stay's two parents, the one in conflict decides
+        s.sql("UPDATE campers SET email = 'stranger';")  # of a night's two parents, the one in conflict decides
         assert json.loads(s.drover("rollback", "1", "--dry-run", "--json"))["items"]["conflicts"] == 3
-        s.sql("UPDATE guests SET email = 'a@x';")
-    s.sql("DELETE FROM flats WHERE id <> 2;")
+        s.sql("UPDATE campers SET email = 'a@x';")
+    s.sql("DELETE FROM huts WHERE id <> 2;")
     assert roll_back(0) == [11, 0, 0]
     assert [s.rows(table) for table in tables] == before
     s.drover("subject", "finalize", "1")
@@ -153,17 +153,17 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
 
 @case("postgres", long=ALL)
 def a_mask_that_writes_no_reference_is_undone_without_its_parent(s):
-    s.sql(f"""CREATE TABLE clients (id int PRIMARY KEY, email varchar(40) UNIQUE);
-        CREATE TABLE quotes (id int PRIMARY KEY, client int, name varchar(9),
-                             {refers("client", "clients", "ON DELETE SET NULL")});
-        INSERT INTO clients VALUES (1, 'a@x'); INSERT INTO quotes VALUES (1, 1, 'Ann');""")
+    s.sql(f"""CREATE TABLE payees (id int PRIMARY KEY, email varchar(40) UNIQUE);
+        CREATE TABLE quotes (id int PRIMARY KEY, payee int, name varchar(9),
+                             {refers("payee", "payees", "ON DELETE SET NULL")});
+        INSERT INTO payees VALUES (1, 'a@x'); INSERT INTO quotes VALUES (1, 1, 'Ann');""")
     s.write_map("""
-      clients: {store: db, find: {email: email}}
-      quotes: {store: db, find: {client: clients.id}, mask: {name: null}}""", "[email]")
+      payees: {store: db, find: {email: email}}
+      quotes: {store: db, find: {payee: payees.id}, mask: {name: null}}""", "[email]")
     s.subject("erase", "email=a@x", "--yes")
-    s.sql("INSERT INTO clients VALUES (2, 'a@x');")
+    s.sql("INSERT INTO payees VALUES (2, 'a@x');")
     s.drover("rollback", "1", "--yes")
-    assert s.rows("quotes", "client IS NULL", columns="name") == ["Ann"]
+    assert s.rows("quotes", "payee IS NULL", columns="name") == ["Ann"]
 
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
