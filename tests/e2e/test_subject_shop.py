@@ -61,8 +61,8 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
     try:
         process = shop.start("run", "1", "--log-level", "debug", fault="family.committed=kill",
                              stderr=open(shop.folder / "log", "w"))
-        wait_until(lambda: shop.postgres.number("SELECT count(*) FROM newsletter") == 3
-                   and len(shop.documents.find("shop", "carts")) == 9 and len(shop.objects()) == 9)
+        wait_until(lambda: shop.postgres.number("SELECT count(*) FROM newsletter") == 3 and len(shop.objects()) == 9)
+        assert len(shop.documents.find("shop", "carts")) == 12, "only they lead to the coupons"
         assert shop.postgres.number("SELECT count(*) FROM users") == 4, "the identity must go last"
     finally:
         shop.redis.start()
@@ -89,6 +89,22 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
     shop.run("rollback", "1", "--yes")
     assert [line for line in shop.dump() if "late" not in line] == before
     assert not (shop.data / "certificates/op-1.json").exists()
+
+
+@case
+def a_rollback_gives_a_strangers_document_nothing(shop):
+    before = shop.dump()
+    cart = next(cart for cart in shop.documents.find("shop", "carts") if cart["lines"][0]["coupon"] == "c4000")
+    shop.run(*erase(4))
+    shop.documents.insert("shop", "carts", [{"_id": cart["_id"], "owner": {"id": 44}}])
+    foreseen = shop.json("rollback", "1", "--dry-run")["items"]
+    items = shop.json("rollback", "1", "--yes")["items"]
+    assert items["conflicts"] == foreseen["conflicts"] == 3 and items["undone"] == foreseen["undone"], (items, foreseen)
+    missing = sorted(set(before) - set(shop.dump()))
+    assert [line.split()[0] for line in missing] == ["carts", "redis", "shipments"], missing
+    shop.documents.run("shop", {"delete": "carts", "deletes": [{"q": {"_id": cart["_id"]}, "limit": 1}]})
+    shop.run("rollback", "1", "--yes")
+    assert shop.dump() == before
 
 
 @case

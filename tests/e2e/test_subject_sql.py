@@ -50,6 +50,15 @@ class SubjectSite(Site):
         shutil.rmtree(self.data)
         return facts
 
+    def roll_back_as_foreseen(self, code=0):
+        """Returns the counts, which the dry run must have too."""
+        names = "undone", "conflicts", "misfits", "left_out"
+        preview = json.loads(self.drover("rollback", "1", "--dry-run", "--json", code=code))["items"]
+        self.drover("rollback", "1", "--yes", code=code)
+        items = self.items()
+        assert [items[name] for name in names] == [preview[name] for name in names], (items, preview)
+        return [items[name] for name in names]
+
 
 def refers(column, table, rule=""):
     return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
@@ -125,30 +134,74 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     tables = "huts", "nights", "leases", "rents", "dues"
     before = [s.rows(table) for table in tables]
     s.subject("erase", "email=a@x", "--yes")
-
-    def roll_back(code):
-        preview = json.loads(s.drover("rollback", "1", "--dry-run", "--json", code=code))["items"]
-        s.drover("rollback", "1", "--yes", code=code)
-        counts = [s.items()[name] for name in ("undone", "conflicts", "misfits")]
-        assert counts == [preview[name] for name in ("undone", "conflicts", "misfits")], (counts, preview)
-        return counts
-
     s.sql("INSERT INTO huts VALUES (1, 'stranger'); INSERT INTO leases VALUES (1, 'stranger');")
-    assert roll_back(0) == [6, 5, 0]
+    assert s.roll_back_as_foreseen() == [6, 5, 0, 0]
     assert s.rows("nights", "hut = 1") == s.rows("rents", "lease = 1") == []
     assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
     assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
     s.sql("DELETE FROM leases WHERE id = 1;")
     if s.kind != "sqlite":  # whose foreign keys are not enforced
         s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
-        assert roll_back(BLOCKED) == [9, 1, 1]
-        s.sql("UPDATE campers SET email = 'stranger';")  # of a night's two parents, the one in conflict decides
-        assert json.loads(s.drover("rollback", "1", "--dry-run", "--json"))["items"]["conflicts"] == 3
-        s.sql("UPDATE campers SET email = 'a@x';")
+        assert s.roll_back_as_foreseen(BLOCKED) == [9, 1, 1, 0]
     s.sql("DELETE FROM huts WHERE id <> 2;")
-    assert roll_back(0) == [11, 0, 0]
+    assert s.roll_back_as_foreseen() == [11, 0, 0, 0]
     assert [s.rows(table) for table in tables] == before
     s.drover("subject", "finalize", "1")
+
+
+LOAF_LINKS = {"crumbs": "loaf", "seeds": "crumb", "slips": "loaf", "wrappers": "code", "crusts": "loaf"}
+
+
+def erase_a_baker(s):
+    """Each table of LOAF_LINKS is a part of its own, and its rows 1 and 2 belong to the loaves 1 and 2."""
+    s.reset()
+    s.sql("".join(f"DROP TABLE IF EXISTS {table};" for table in (*LOAF_LINKS, "loaves", "bakers")) + f"""
+        CREATE TABLE bakers (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE loaves (id int PRIMARY KEY, baker int, code varchar(9) UNIQUE, {refers("baker", "bakers")});
+        CREATE TABLE crumbs (id int PRIMARY KEY, loaf int);
+        CREATE TABLE seeds (id int PRIMARY KEY, crumb int);
+        CREATE TABLE slips (id int PRIMARY KEY, loaf int);
+        CREATE TABLE wrappers (id int PRIMARY KEY, email varchar(40), code varchar(9),
+                               FOREIGN KEY (code) REFERENCES loaves (code));
+        CREATE TABLE crusts (id int PRIMARY KEY, email varchar(40), loaf int,
+                             FOREIGN KEY (loaf) REFERENCES loaves (ID));
+        INSERT INTO bakers VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO loaves VALUES (1, 1, 'one'), (2, 1, 'two');
+        INSERT INTO crumbs SELECT id, id FROM loaves; INSERT INTO seeds SELECT id, id FROM crumbs;
+        INSERT INTO slips SELECT id, id FROM loaves; INSERT INTO wrappers SELECT id, 'a@x', code FROM loaves;
+        INSERT INTO crusts SELECT id, 'a@x', id FROM loaves;""")
+    s.write_map("""
+      bakers: {store: db, find: {email: email}}
+      loaves: {store: db, find: {baker: bakers.id}}
+      crumbs: {store: db, find: {loaf: loaves.id}}
+      seeds: {store: db, find: {crumb: crumbs.id}}
+      slips: {store: db, find: {loaf: loaves.id}, mask: {loaf: null}}
+      wrappers: {store: db, find: {email: email}}
+      crusts: {store: db, find: {email: email}}""", "[email]")
+    before = [s.rows(table) for table in ("loaves", *LOAF_LINKS)]
+    s.subject("erase", "email=a@x", "--yes")
+    return before
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
+    orphans = [] if s.kind == "sqlite" else ["crusts"]  # which a server refuses
+    for stranger, conflicts, misfits in (("(1, 2, 'one')", list(LOAF_LINKS), []),
+                                         ("(3, 2, 'one')", ["wrappers"], orphans)):
+        before = erase_a_baker(s)
+        s.sql(f"INSERT INTO loaves VALUES {stranger};")
+        for _ in range(2):
+            counts = s.roll_back_as_foreseen(BLOCKED if misfits else 0)
+            assert counts == [12 - len(conflicts + misfits), 1 + len(conflicts), len(misfits), 0], counts
+            for table, column in LOAF_LINKS.items():
+                ids = s.rows(table, f"{column} IS NOT NULL", columns="id")
+                assert ids == (["2"] if table in conflicts + misfits else ["1", "2"]), (table, ids)
+        s.sql("DELETE FROM loaves WHERE baker = 2;")
+        assert s.roll_back_as_foreseen() == [13, 0, 0, 0]
+        assert [s.rows(table) for table in ("loaves", *LOAF_LINKS)] == before
+    erase_a_baker(s)
+    s.sql("INSERT INTO bakers VALUES (1, 'c@x');")
+    assert s.roll_back_as_foreseen()[3] == 10
+    assert not any(s.rows(table, f"{column} IS NOT NULL") for table, column in LOAF_LINKS.items())
 
 
 @case("postgres", long=ALL)

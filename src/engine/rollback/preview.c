@@ -29,7 +29,7 @@ struct preview {
     dr_mono_ms healthy_until;
     json_t *compared; /* the names of collections, as keys */
     json_t *causes, *lines;
-    json_t *lost; /* with parts: for dr_restore.lost, by the store's URL */
+    json_t *lost; /* with parts: like dr_undo.lost, but also of the part at hand */
 };
 
 static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
@@ -62,7 +62,7 @@ static void take_lines(void *arg, const struct dr_str *lines)
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
         if (p->lost != NULL) {
-            dr_lost_add(json_object_get(p->lost, p->rollback->op.store_url), line);
+            dr_lost_add(p->lost, &p->rollback->op, line);
         }
         if (json_array_size(p->lines) < LINES_MAX) {
             dr_json_push(&p->lines, json_incref(line));
@@ -273,11 +273,9 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     p->rollback = &r;
     p->undo.op_id = child->id;
     p->undo.restore.fit = facts.fit;
-    if (json_object_get(p->lost, child->store_url) == NULL) {
-        (void)json_object_set_new_nocheck(p->lost, child->store_url, json_object());
-    }
-    json_decref(p->undo.restore.lost);
-    p->undo.restore.lost = json_deep_copy(json_object_get(p->lost, child->store_url));
+    json_decref(p->undo.lost);
+    p->undo.lost = json_copy(p->lost);
+    dr_lost_aim(&p->undo, child->store_url);
     if (rc == DR_OK) {
         dr_layout_create(&p->env.layout);
         rc = try_steps(p, err);
@@ -298,7 +296,7 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     DR_AUTO(json) json_t *ids = json_array();
     DR_TRY(dr_child_ids(q, p->rollback->op.id, ids, err));
     p->undo.restore.parents = json_object();
-    p->lost = json_object();
+    p->lost = json_array();
     for (size_t i = json_array_size(ids); i-- > 0;) {
         struct dr_op child;
         const char *table;
@@ -320,6 +318,9 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
     *out = NULL;
     *place_out = DR_AT_DATA;
     DR_TRY(prepare(p, err));
+    if (r->choice == NULL && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
+        DR_TRY(dr_lost_find(r->queue, &p->undo, err));
+    }
     *place_out = DR_AT_STORE;
     DR_TRY(r->op.has_children ? try_children(p, err) : try_steps(p, err));
     *out = result_of(p);

@@ -18,7 +18,7 @@
 #include "base/discreet.h"
 #include "base/fault.h"
 #include "engine/step/step_private.h"
-#include "engine/undo/later.h"
+#include "engine/undo/undo.h"
 #include "sql/dest/dest.h"
 
 enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
@@ -359,7 +359,7 @@ enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
     DR_TRY(load_whole(m, run->reader, n, &item, err));
     for (uint64_t i = 0; i < m->frame->count; i++) {
         if (item[i].outcome != DR_ARCHIVE_STAYED && !dr_choice_has_item(left_out, i) &&
-            dr_later_reject(run->env->undo, n, i) == NULL) {
+            dr_undo_withheld(run->env->undo, n, i) == NULL) {
             const struct dr_reject *reject = (restored++)->reject;
             m->frame->item[i].has_stayed =
                 reject == NULL ||

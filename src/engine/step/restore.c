@@ -342,17 +342,20 @@ static enum dr_code load_chosen(struct dr_step_run *run, uint64_t n, struct dr_e
                                     run->env->batch, err);
 }
 
-/* Items that must not be written, for one reason (engine/undo/later.h). */
+/* Items that must not be written, for one reason (dr_undo_withheld). */
 struct withheld {
     const struct dr_reject *reject;
     struct dr_item *item; /* in the batch's arena */
     uint64_t count;
 };
 
-static void withhold(struct withheld group[2], const struct dr_batch *b, uint64_t i,
+static void withhold(struct withheld *group, const struct dr_batch *b, uint64_t i,
                      const struct dr_reject *reject)
 {
-    struct withheld *w = &group[group->reject != NULL && group->reject != reject];
+    struct withheld *w = group;
+    while (w->reject != NULL && w->reject != reject) {
+        w++;
+    }
     w->reject = reject;
     if (w->item == NULL) {
         w->item = dr_arena_alloc(b->arena, b->count * sizeof *w->item);
@@ -360,9 +363,9 @@ static void withhold(struct withheld group[2], const struct dr_batch *b, uint64_
     w->item[w->count++] = b->item[i];
 }
 
-/* Takes the items of erased people and of later operations out of the batch, which has those that
+/* Takes the items of erased people and the withheld ones out of the batch, which has those that
  * load_chosen has taken. */
-static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withheld group[2],
+static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withheld *group,
                               struct dr_err *err)
 {
     const struct dr_chosen_frame *f = dr_choice_frame(&run->left_out, run->lease->step_id, n);
@@ -371,7 +374,7 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withhe
     uint64_t count = 0;
     uint64_t from = 0;
     uint64_t kept = 0;
-    if ((f == NULL && !dr_later_has_frame(run->env->undo, n)) || b->count == 0) {
+    if ((f == NULL && !dr_undo_withholds(run->env->undo, n)) || b->count == 0) {
         return DR_OK;
     }
     DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
@@ -379,12 +382,12 @@ static enum dr_code leave_out(struct dr_step_run *run, uint64_t n, struct withhe
         if (item[i].outcome == DR_ARCHIVE_STAYED || !is_chosen(run, n, i)) {
             continue;
         }
-        const struct dr_reject *later = dr_later_reject(run->env->undo, n, i);
-        if (later == NULL) {
+        const struct dr_reject *why = dr_undo_withheld(run->env->undo, n, i);
+        if (why == NULL) {
             b->item[kept] = b->item[from];
             kept += !dr_choice_has_item(f, i);
         } else if (!dr_choice_has_item(f, i)) {
-            withhold(group, b, from, later);
+            withhold(group, b, from, why);
         }
         from++;
     }
@@ -429,7 +432,7 @@ static const struct dr_reject part_misfit = {DR_REJECT_PARENT_MISFIT, .reason = 
 
 /* Takes the items of spoiled groups out of the batch, but for those that the store rejects itself.
  */
-static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld group[2],
+static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld *group,
                                      struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
@@ -452,7 +455,7 @@ static enum dr_code withhold_spoiled(struct dr_step_run *run, struct withheld gr
     return DR_OK;
 }
 
-static enum dr_code load_items(struct dr_step_run *run, uint64_t n, struct withheld group[2],
+static enum dr_code load_items(struct dr_step_run *run, uint64_t n, struct withheld *group,
                                struct dr_err *err)
 {
     DR_TRY(load_chosen(run, n, err));
@@ -467,7 +470,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
         run->lease->mark.done == 0) {
         return DR_OK; /* its rows never left the table */
     }
-    struct withheld withheld[4] = {0}; /* two for later operations, two for groups */
+    struct withheld withheld[DR_WITHHELD_REASONS + 2] = {0}; /* and two for spoiled groups */
     DR_TRY(dr_step_find_spoiled(run, n, err));
     const enum dr_code rc = load_items(run, n, withheld, err);
     if (rc == DR_CORRUPT) {
@@ -482,7 +485,7 @@ static enum dr_code restore_frame(struct dr_step_run *run, uint64_t n, struct co
     }
     DR_TRY(rc);
     if (json_object_size(run->spoiled) > 0) {
-        DR_TRY(withhold_spoiled(run, withheld + 2, err));
+        DR_TRY(withhold_spoiled(run, withheld, err));
     }
     if (run->env->batch->count > 0) {
         DR_TRY(restore_batch(run, n, c, report, err));

@@ -6,7 +6,7 @@
 #include "base/words.h"
 #include "data/document.h"
 #include "engine/step/step_private.h"
-#include "engine/undo/later.h"
+#include "engine/undo/undo.h"
 
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out)
 {
@@ -59,12 +59,12 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     const struct dr_batch *b = run->env->batch;
     const struct dr_archive_item *item = NULL;
     uint64_t count = 0;
-    if (erased != NULL || dr_later_has_frame(run->env->undo, n)) {
+    if (erased != NULL || dr_undo_withholds(run->env->undo, n)) {
         DR_TRY(dr_archive_read(run->reader, n, &item, &count, err));
     }
     for (uint64_t i = 0; i < count; i++) {
         const struct dr_item one = {.value = item[i].value, .value_len = item[i].value_len};
-        if (dr_choice_has_item(erased, i) || dr_later_reject(run->env->undo, n, i) != NULL) {
+        if (dr_choice_has_item(erased, i) || dr_undo_withheld(run->env->undo, n, i) != NULL) {
             spoil(run, &one, is_attached, DR_FATE_CONFLICT);
         }
     }

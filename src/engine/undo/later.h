@@ -16,8 +16,7 @@ struct dr_step_env;
  * nothing for a restore, whose items somebody has chosen. */
 DR_MUST enum dr_code dr_later_look(const struct dr_step_env *env, const struct dr_lease *l,
                                    struct dr_err *err);
-/* After dr_later_look: why this item of the step must not be written, or NULL. There are at most
- * two different results, valid until the next look. They have no key. */
+/* After dr_later_look, for dr_undo_withheld. There are at most two different results. */
 const struct dr_reject *dr_later_reject(const struct dr_undo *u, uint64_t frame, uint64_t item);
 bool dr_later_has_frame(const struct dr_undo *u, uint64_t frame); /* with any such item */
 /* How many of the step's items are in the archives of later operations. */
@@ -26,8 +25,3 @@ uint64_t dr_later_count(const struct dr_undo *u);
 DR_MUST enum dr_code dr_later_has_rerun(const struct dr_step_env *env, const struct dr_lease *l,
                                         bool *has_out, struct dr_err *err);
 void dr_later_destroy(struct dr_later *later); /* accepts NULL */
-
-static inline bool dr_later_is_cause(enum dr_reject_cause cause)
-{
-    return cause == DR_REJECT_LATER || cause == DR_REJECT_LATER_UNKNOWN;
-}

@@ -1,59 +1,90 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads from the lists of conflicts which rows nothing may refer to. No state; any thread. */
+/* Reads from the lists of conflicts which items nothing may refer to. No state; any thread. */
 #include "engine/undo/lost.h"
 
-#include <string.h>
-
 #include "base/json_build.h"
-#include "engine/queue/erasures.h"
+#include "engine/operation/steer.h"
 #include "engine/undo/conflicts.h"
-#include "store/restore.h"
 
-static bool has_cause(const json_t *line, enum dr_reject_cause cause)
+void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line)
 {
-    return dr_json_has_text(line, "cause", dr_reject_cause_name(cause));
+    if (dr_json_get_flag(line, "reference") || dr_json_get_flag(line, "masked") ||
+        dr_lost_has_cause(line, DR_REJECT_TRIGGERED) || dr_json_get_text(line, "table") == NULL) {
+        return;
+    }
+    json_t *last = json_array_get(lost, json_array_size(lost) - 1);
+    if (dr_json_get_integer(last, "op") != part->id) {
+        last = json_pack("{s:I, s:o, s:[]}", "op", (json_int_t)part->id, "store",
+                         json_string_nocheck(part->store_url), "lines");
+        (void)json_array_append_new(lost, last);
+    }
+    (void)json_array_append_new(
+        json_object_get(last, "lines"),
+        json_pack("{s:O, s:O?, s:O?}", "table", json_object_get(line, "table"), "key",
+                  json_object_get(line, "key"), "cause", json_object_get(line, "cause")));
 }
 
-void dr_lost_add(json_t *lost, const json_t *line)
+static void add_key(json_t *tables, const json_t *line)
 {
     const char *table = dr_json_get_text(line, "table");
     const json_t *key = json_object_get(line, "key");
-    const bool is_there = dr_json_get_flag(line, "reference") || dr_json_get_flag(line, "masked") ||
-                          has_cause(line, DR_REJECT_TRIGGERED);
-    if (is_there || table == NULL || json_object_size(key) == 0) {
+    if (json_object_size(key) == 0) {
         return;
     }
-    if (json_object_get(lost, table) == NULL) {
-        (void)json_object_set_new(lost, table, json_object());
+    if (json_object_get(tables, table) == NULL) {
+        (void)json_object_set_new(tables, table, json_object());
     }
     DR_AUTO(free) char *text = dr_json_text(key);
-    (void)json_object_set_new(json_object_get(lost, table), text,
-                              json_boolean(has_cause(line, DR_REJECT_KEY_TAKEN)));
+    (void)json_object_set_new(json_object_get(tables, table), text,
+                              json_boolean(dr_lost_has_cause(line, DR_REJECT_KEY_TAKEN)));
 }
 
-static void take_line(void *lost, const json_t *line)
+void dr_lost_aim(struct dr_undo *u, const char *store_url)
 {
-    dr_lost_add(lost, line);
+    json_decref(u->restore.lost);
+    u->restore.lost = json_object();
+    for (size_t i = 0; i < json_array_size(u->lost); i++) {
+        const json_t *part = json_array_get(u->lost, i);
+        const json_t *lines =
+            dr_json_has_text(part, "store", store_url) ? json_object_get(part, "lines") : NULL;
+        for (size_t k = 0; k < json_array_size(lines); k++) {
+            add_key(u->restore.lost, json_array_get(lines, k));
+        }
+    }
+}
+
+struct reading {
+    json_t *lost;
+    struct dr_op part;
+};
+
+static void take_line(void *arg, const json_t *line)
+{
+    struct reading *r = arg;
+    dr_lost_add(r->lost, &r->part, line);
 }
 
 /* Parts are rolled back newest first. */
-enum dr_code dr_lost_find(struct dr_queue *q, int64_t op_id, json_t **out, struct dr_err *err)
+enum dr_code dr_lost_find(struct dr_queue *q, struct dr_undo *u, struct dr_err *err)
 {
     struct dr_op own;
-    struct dr_op other;
-    *out = NULL;
-    DR_TRY(dr_queue_op(q, op_id, &own, err));
-    *out = own.parent_id != 0 ? json_object() : NULL;
-    for (int64_t id = op_id; *out != NULL;) {
-        DR_TRY(dr_queue_next_of_family(q, own.parent_id, id, &id, err));
-        if (id == 0) {
+    DR_TRY(dr_queue_op(q, u->op_id, &own, err));
+    if (own.parent_id == 0) {
+        return DR_OK;
+    }
+    DR_AUTO(json) json_t *ids = json_array();
+    struct reading r = {.lost = u->lost = json_array()};
+    DR_TRY(dr_child_ids(q, own.parent_id, ids, err));
+    for (size_t i = json_array_size(ids); i-- > 0;) {
+        const int64_t id = json_integer_value(json_array_get(ids, i));
+        if (id == own.id) {
             break;
         }
-        DR_TRY(dr_queue_op(q, id, &other, err));
-        if (other.items_conflict + other.items_misfit > 0 &&
-            strcmp(other.store_url, own.store_url) == 0) {
-            DR_TRY(dr_conflicts_each(q, id, take_line, *out, err));
+        DR_TRY(dr_queue_op(q, id, &r.part, err));
+        if (r.part.items_conflict + r.part.items_misfit > 0) {
+            DR_TRY(dr_conflicts_each(q, id, take_line, &r, err));
         }
     }
+    dr_lost_aim(u, own.store_url);
     return DR_OK;
 }

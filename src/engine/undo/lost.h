@@ -1,14 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The deleted rows that the other parts of an operation have not put back, as `lost` in struct
- * dr_restore. Any thread. */
+/* The deleted items that the other parts of an operation have not put back. Any thread. */
 #pragma once
 
-#include "base/json.h"
 #include "engine/queue/queue.h"
+#include "engine/undo/undo.h"
 
-/* Adds the row that a line of the conflicts names, if it is such a row. Pure. */
-void dr_lost_add(json_t *lost, const json_t *line);
-/* Those of the parts in the same store that were rolled back before this one. *out is NULL if the
- * operation is no part; release it with json_decref, also after a failure. Blocks. */
-DR_MUST enum dr_code dr_lost_find(struct dr_queue *q, int64_t op_id, json_t **out,
-                                  struct dr_err *err);
+/* Adds a line of a part's conflicts to dr_undo.lost, if it is about deleted items. Parts must come
+ * in the order of their rollback. Pure. */
+void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line);
+/* Sets u->restore.lost from u->lost, for a part in that store. Pure. */
+void dr_lost_aim(struct dr_undo *u, const char *store_url);
+/* Sets both from the lists of the parts that were rolled back before this one. Blocks. */
+DR_MUST enum dr_code dr_lost_find(struct dr_queue *q, struct dr_undo *u, struct dr_err *err);
+
+static inline bool dr_lost_has_cause(const json_t *line, enum dr_reject_cause cause)
+{
+    return dr_json_has_text(line, "cause", dr_reject_cause_name(cause));
+}

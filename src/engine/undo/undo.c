@@ -39,7 +39,33 @@ void dr_undo_fini(struct dr_undo *u)
     u->later = NULL;
     json_decref(u->restore.mentions);
     json_decref(u->restore.lost);
-    u->restore.mentions = u->restore.lost = NULL;
+    json_decref(u->lost);
+    u->restore.mentions = u->restore.lost = u->lost = NULL;
+    dr_choice_fini(&u->orphans);
+}
+
+static const struct dr_reject orphaned = {
+    DR_REJECT_PARENT_CONFLICT,
+    .reason = "it belongs to an item that is in conflict with a newer one"};
+
+const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame, uint64_t item)
+{
+    const struct dr_reject *later = dr_later_reject(u, frame, item);
+    return later == NULL &&
+                   dr_choice_has_item(dr_choice_frame(&u->orphans, u->step_id, frame), item)
+               ? &orphaned
+               : later;
+}
+
+bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame)
+{
+    return dr_later_has_frame(u, frame) || dr_choice_frame(&u->orphans, u->step_id, frame) != NULL;
+}
+
+bool dr_undo_is_withheld(const struct dr_reject *reject)
+{
+    return reject->cause == DR_REJECT_LATER || reject->cause == DR_REJECT_LATER_UNKNOWN ||
+           reject->reason == orphaned.reason;
 }
 
 void dr_undo_discard(struct dr_undo *u)

@@ -503,7 +503,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     dr_sqldb_spare_use(dr_uid_is_private(l->op_uid) && l->tries <= 1);
     enum dr_code rc = DR_OK;
     if (l->is_undo && l->kind == DR_STEP_ERASE) {
-        rc = dr_lost_find(q, l->op_id, &undo.restore.lost, err);
+        rc = dr_lost_find(q, &undo, err);
     }
     if (rc == DR_OK) {
         rc = run_in_store(w, l, &undo, err);

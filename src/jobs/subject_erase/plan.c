@@ -25,18 +25,55 @@ static bool are_related(const struct subject_site *a, const struct subject_site 
     return a->place->table == NULL || strcmp(a->place->table, b->place->table) == 0;
 }
 
-/* Related steps of one stage run in their order, and are undone in the reverse one. */
-static int64_t step_before(const struct subject_erasure *e, size_t i)
+/* Whether `site` was found from items that the job of `other` deletes. */
+static bool is_found_from(const struct subject_search *s, const struct subject_site *site,
+                          const struct subject_site *other)
 {
-    for (size_t k = i; k-- > 0 && e->step[k].stage == e->step[i].stage;) {
-        if (are_related(e->step[k].site, e->step[i].site)) {
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        const struct dr_subject_place *source = site->place->lookup[i].source;
+        if (source != NULL && other->action == DR_SUBJECT_DELETE &&
+            s->site[source->index]->root == other->root) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Gives the same number to steps of one stage that must keep their order. An item's undo has to
+ * know whether the item that it was found from is back. */
+static size_t *find_chains(const struct subject_erasure *e)
+{
+    size_t *chain = dr_calloc(e->step_count + 1, sizeof *chain);
+    for (size_t i = 0; i < e->step_count; i++) {
+        const struct subject_site *site = e->step[i].site;
+        chain[i] = i;
+        for (size_t k = i; k-- > 0 && e->step[k].stage == e->step[i].stage;) {
+            const size_t joined = chain[k];
+            if (joined == chain[i] || !(are_related(e->step[k].site, site) ||
+                                        is_found_from(&e->search, e->step[k].site, site))) {
+                continue;
+            }
+            for (size_t n = 0; n < i; n++) {
+                chain[n] = chain[n] == joined ? i : chain[n];
+            }
+        }
+    }
+    return chain;
+}
+
+/* The steps of a chain run in their order, and are undone in the reverse one. */
+static int64_t step_before(const size_t *chain, size_t i)
+{
+    for (size_t k = i; k-- > 0;) {
+        if (chain[k] == chain[i]) {
             return (int64_t)k + 1;
         }
     }
     return 0;
 }
 
-static void add_child(struct dr_plan *p, const struct subject_erasure *e, size_t i)
+static void add_child(struct dr_plan *p, const struct subject_erasure *e, const size_t *chain,
+                      size_t i)
 {
     const struct subject_step *step = &e->step[i];
     const bool is_again = step->stage == SUBJECT_STAGE_LOOK_AGAIN;
@@ -49,7 +86,7 @@ static void add_child(struct dr_plan *p, const struct subject_erasure *e, size_t
         .job = step->job,
         .estimated = step->estimated,
         .is_repeated = is_again,
-        .wait_for = step_before(e, i)};
+        .wait_for = step_before(chain, i)};
     const int64_t number = dr_plan_add_child(p, &child);
     if (child.wait_for != 0 && !p->has_failed) {
         dr_plan_undo_after(p, child.wait_for, number);
@@ -215,8 +252,9 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     if (e->is_replay && estimated == 0) {
         return DR_OK; /* nobody is back */
     }
+    DR_AUTO(free) size_t *chain = find_chains(e);
     for (size_t i = 0; i < e->step_count; i++) {
-        add_child(p, e, i);
+        add_child(p, e, chain, i);
     }
     if (most != 0 && estimated > most) {
         return dr_fail(err, DR_REFUSED,

@@ -3,6 +3,9 @@
 #pragma once
 
 #include "engine/privacy/erasure/trace.h"
+#include "store/restore.h"
+
+struct dr_step_env;
 
 /* ---- sieve.c ---- */
 
@@ -43,12 +46,24 @@ DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct e
                                              const struct erasure_marks *m, bool *has_out,
                                              struct dr_err *err);
 
+/* ---- orphans.c ---- */
+
+/* `named` is an object that keeps lines of the conflicts by the items that they name. A line
+ * without a key stands for all items of its table. */
+void erasure_named_add(json_t *named, const json_t *line);
+/* Those of a member of dr_undo.lost that have this cause. */
+void erasure_named_add_cause(json_t *named, const json_t *part, enum dr_reject_cause cause);
+const json_t *erasure_named_find(json_t *named, struct erasure_item *item); /* or NULL */
+/* Sets env->undo->orphans, for one step of a part. */
+DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
+                                          const struct dr_archive_object *step, struct dr_err *err);
+
 /* ---- release.c ---- */
 
 #define ERASURE_RESTORED INT64_MAX /* the time in `shared` of a restored person's values */
 
-/* Adds to the list the people whose own item the rollback of a part after `part_id` has not put
- * back, because its key is taken. Their other items would go to the new owner. */
+/* Adds to the list the people whose own item is in `lost` (see dr_undo), because its key is taken.
+ * Their other items would go to the new owner. */
 DR_MUST enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e,
-                                          int64_t part_id, struct erasure_marks **list,
+                                          const json_t *lost, struct erasure_marks **list,
                                           struct dr_err *err);

@@ -26,13 +26,14 @@ struct sieve {
     struct erasure_returns returns;
     struct erasure_marks *list;
     struct dr_erasure own; /* the erasure that the archive belongs to, or zeroed */
-    bool needs_trace, is_rollback;
-    json_t *mentions;  /* in an undo: for dr_restore.mentions, by their place or document */
-    const json_t *fit; /* its options */
-    json_t *files;     /* by the key of a GridFS file: whether it is left out, and so its chunks */
-    bool has_damage;   /* so files may be missing there */
-    const char *into;  /* the other table that the rows go to, or NULL */
-    bool is_copy;      /* they go to another table or database */
+    bool needs_trace;
+    const json_t *lost; /* in a rollback: see dr_undo */
+    json_t *mentions;   /* in an undo: for dr_restore.mentions, by their place or document */
+    const json_t *fit;  /* its options */
+    json_t *files;      /* by the key of a GridFS file: whether it is left out, and so its chunks */
+    bool has_damage;    /* so files may be missing there */
+    const char *into;   /* the other table that the rows go to, or NULL */
+    bool is_copy;       /* they go to another table or database */
     struct erasure_listing shared; /* items that the undo leaves, although others own them too */
     struct erasure_listing mentioning; /* items that it puts back without a mention */
     struct dr_archive_item cleared;    /* the last document that has lost a mention */
@@ -142,8 +143,8 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
     if (s->op != NULL && s->own.op_id != 0 && s->list != NULL) {
         DR_TRY(spare_own_people(s, err));
     }
-    if (s->op != NULL && s->own.op_id != 0 && s->is_rollback) {
-        DR_TRY(erasure_add_stranded(s->queue, &s->own, s->op->id, &s->list, err));
+    if (s->op != NULL && s->own.op_id != 0) {
+        DR_TRY(erasure_add_stranded(s->queue, &s->own, s->lost, &s->list, err));
     }
     return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err)
                          : erasure_marks_aim(s->list, &s->origin, is_any_out, err);
@@ -616,12 +617,11 @@ static enum dr_code sift_step(const struct dr_step_env *env, const struct dr_lea
         return DR_OK;
     }
     DR_TRY(dr_queue_op(env->queue, l->op_id, &op, err));
-    DR_TRY(create((struct sieve){.queue = env->queue,
-                                 .op = &op,
-                                 .origin.at = op.created_at,
-                                 .is_rollback = env->undo->choice == NULL &&
-                                                env->undo->restore.mode == DR_RESTORE_WRITE},
-                  &s, err));
+    DR_TRY(erasure_find_orphans(env, &op, &known, err));
+    DR_TRY(create(
+        (struct sieve){
+            .queue = env->queue, .op = &op, .origin.at = op.created_at, .lost = env->undo->lost},
+        &s, err));
     enum dr_code rc = DR_OK;
     if (s != NULL && (rc = dr_rows_open_for_undo(&env->archive, &known, &rows, err)) == DR_OK) {
         rc = sift_rows(s, env, rows, out, err);

@@ -13,7 +13,7 @@
 #include "jobs/sql/family/run_private.h"
 
 #include "engine/privacy/erasure/sieve.h"
-#include "engine/undo/later.h"
+#include "engine/undo/undo.h"
 
 static const struct dr_choice *choice_of(const struct family_run *r)
 {
@@ -119,14 +119,14 @@ static bool awaits_table(struct family_run *r, const struct family_section *s)
 }
 
 /* Such a row stays pending, so that the loader says whether it is there. */
-static void mark_later(struct family_run *r, const struct family_entry *e,
-                       const struct family_section *s)
+static void mark_withheld(struct family_run *r, const struct family_entry *e,
+                          const struct family_section *s)
 {
     const bool has_table = family_place(&r->restorer, &s->shape).table != NULL;
     for (size_t i = 0; i < s->count; i++) {
-        const struct dr_reject *later = dr_later_reject(r->env->undo, e->number, s->first_item + i);
-        if (later != NULL && s->row[i].outcome == DR_ROW_PENDING) {
-            s->row[i].reject = *later;
+        const struct dr_reject *why = dr_undo_withheld(r->env->undo, e->number, s->first_item + i);
+        if (why != NULL && s->row[i].outcome == DR_ROW_PENDING) {
+            s->row[i].reject = *why;
             s->row[i].outcome = has_table ? DR_ROW_PENDING : DR_ROW_REJECTED;
         }
     }
@@ -137,8 +137,8 @@ uint64_t family_choose_rows(struct family_run *r, const struct family_entry *e,
 {
     uint64_t awaiting = 0;
     size_t kept = 0;
-    for (size_t n = 0; n < all->count && dr_later_has_frame(r->env->undo, e->number); n++) {
-        mark_later(r, e, &all->at[n]);
+    for (size_t n = 0; n < all->count && dr_undo_withholds(r->env->undo, e->number); n++) {
+        mark_withheld(r, e, &all->at[n]);
     }
     if (r->chosen.is_ready || r->chosen.erased.frame_count > 0) {
         sieve(r, e, all);

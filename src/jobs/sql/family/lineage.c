@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "engine/undo/later.h"
+#include "engine/undo/undo.h"
 
 /* SQLite and MariaDB ignore the case of column names, and a job may spell them in its own way. */
 static uint64_t hash_caseless(uint64_t hash, const char *text, size_t bytes)
@@ -290,7 +290,7 @@ bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
                       struct dr_sql_row *row)
 {
     const char *reason = NULL;
-    if (dr_later_is_cause(row->reject.cause)) {
+    if (dr_undo_is_withheld(&row->reject)) {
         return true;
     }
     if (x->lost.count + x->missing.count == 0 && !x->is_root_damaged) {

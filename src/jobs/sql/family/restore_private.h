@@ -119,7 +119,7 @@ void family_note_present(struct family_restorer *x, const struct family_section 
  * purged tables. */
 void family_find_parents(struct family_restorer *x, const struct family_section *s,
                          bool also_purged);
-/* Whether a parent is lost or missing, or a later operation has taken the row itself. If so, sets
+/* Whether a parent is lost or missing, or the undo withholds the row itself. If so, sets
  * the row's reject, but not its outcome. */
 bool family_is_orphan(struct family_restorer *x, const struct family_section *s,
                       struct dr_sql_row *row);

@@ -314,8 +314,7 @@ static void foresee_parents(struct family_run *r, const json_t *before)
         family_look(&r->restorer, &(struct dr_sql_part){&s->shape, s->row, s->count});
         for (size_t i = 0; i < s->count; i++) {
             if (s->row[i].outcome == DR_ROW_REJECTED ||
-                (s->row[i].outcome == DR_ROW_PENDING &&
-                 dr_later_is_cause(s->row[i].reject.cause))) {
+                (s->row[i].outcome == DR_ROW_PENDING && dr_undo_is_withheld(&s->row[i].reject))) {
                 family_lose(&r->restorer, s, &s->row[i], NULL);
             }
         }
