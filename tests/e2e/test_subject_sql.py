@@ -158,7 +158,7 @@ def erase_a_baker(s):
     s.sql("".join(f"DROP TABLE IF EXISTS {table};" for table in (*LOAF_LINKS, "loaves", "bakers")) + f"""
         CREATE TABLE bakers (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE loaves (id int PRIMARY KEY, baker int, code varchar(9) UNIQUE, {refers("baker", "bakers")});
-        CREATE TABLE crumbs (id int PRIMARY KEY, loaf int);
+        CREATE TABLE crumbs (id int PRIMARY KEY, loaf int, email varchar(40));
         CREATE TABLE seeds (id int PRIMARY KEY, crumb int);
         CREATE TABLE slips (id int PRIMARY KEY, loaf int);
         CREATE TABLE wrappers (id int PRIMARY KEY, email varchar(40), code varchar(9),
@@ -166,13 +166,13 @@ def erase_a_baker(s):
         CREATE TABLE crusts (id int PRIMARY KEY, email varchar(40), loaf int,
                              FOREIGN KEY (loaf) REFERENCES loaves (ID));
         INSERT INTO bakers VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO loaves VALUES (1, 1, 'one'), (2, 1, 'two');
-        INSERT INTO crumbs SELECT id, id FROM loaves; INSERT INTO seeds SELECT id, id FROM crumbs;
+        INSERT INTO crumbs SELECT id, id, NULL FROM loaves; INSERT INTO seeds SELECT id, id FROM crumbs;
         INSERT INTO slips SELECT id, id FROM loaves; INSERT INTO wrappers SELECT id, 'a@x', code FROM loaves;
         INSERT INTO crusts SELECT id, 'a@x', id FROM loaves;""")
     s.write_map("""
       bakers: {store: db, find: {email: email}}
       loaves: {store: db, find: {baker: bakers.id}}
-      crumbs: {store: db, find: {loaf: loaves.id}}
+      crumbs: {store: db, find: [{loaf: loaves.id}, {email: email}]}
       seeds: {store: db, find: {crumb: crumbs.id}}
       slips: {store: db, find: {loaf: loaves.id}, mask: {loaf: null}}
       wrappers: {store: db, find: {email: email}}

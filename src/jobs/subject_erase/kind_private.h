@@ -65,6 +65,9 @@ void subject_points_search_copies(struct subject_search *s, struct dr_queue *q);
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);
+/* Whether `site` was found from items that the job of `other` deletes. */
+bool subject_is_found_from(const struct subject_search *s, const struct subject_site *site,
+                           const struct subject_site *other);
 /* replay.c */
 enum dr_code subject_replay_prepare(struct dr_request *r, const struct dr_context *context,
                                     struct dr_err *err);

@@ -25,20 +25,6 @@ static bool are_related(const struct subject_site *a, const struct subject_site 
     return a->place->table == NULL || strcmp(a->place->table, b->place->table) == 0;
 }
 
-/* Whether `site` was found from items that the job of `other` deletes. */
-static bool is_found_from(const struct subject_search *s, const struct subject_site *site,
-                          const struct subject_site *other)
-{
-    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
-        const struct dr_subject_place *source = site->place->lookup[i].source;
-        if (source != NULL && other->action == DR_SUBJECT_DELETE &&
-            s->site[source->index]->root == other->root) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Gives the same number to steps of one stage that must keep their order. An item's undo has to
  * know whether the item that it was found from is back. */
 static size_t *find_chains(const struct subject_erasure *e)
@@ -50,7 +36,7 @@ static size_t *find_chains(const struct subject_erasure *e)
         for (size_t k = i; k-- > 0 && e->step[k].stage == e->step[i].stage;) {
             const size_t joined = chain[k];
             if (joined == chain[i] || !(are_related(e->step[k].site, site) ||
-                                        is_found_from(&e->search, e->step[k].site, site))) {
+                                        subject_is_found_from(&e->search, e->step[k].site, site))) {
                 continue;
             }
             for (size_t n = 0; n < i; n++) {

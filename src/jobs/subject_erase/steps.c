@@ -143,6 +143,19 @@ static bool must_follow(const struct subject_search *s, const struct subject_sit
     return false;
 }
 
+bool subject_is_found_from(const struct subject_search *s, const struct subject_site *site,
+                           const struct subject_site *other)
+{
+    for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
+        const struct dr_subject_place *source = site->place->lookup[i].source;
+        if (source != NULL && other->action == DR_SUBJECT_DELETE &&
+            s->site[source->index]->root == other->root) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void add_steps(struct preparer *p, struct subject_site *site, enum subject_stage stage)
 {
     struct subject_erasure *e = p->erasure;
@@ -181,10 +194,11 @@ static size_t sort_sites(const struct subject_search *s, struct subject_site **o
         struct subject_site *site = order[i];
         size_t after = i;
         for (size_t k = 0; k < count; k++) {
-            if (must_follow(s, site, order[k])) {
+            const bool follows = must_follow(s, site, order[k]);
+            if (follows || (k < i && subject_is_found_from(s, order[k], site))) {
                 is_last[site->index] = is_last[site->index] || is_last[order[k]->index];
-                after = k > after ? k : after;
             }
+            after = follows && k > after ? k : after;
         }
         if (after > i && moves++ < count * count) { /* keys may form a ring */
             for (size_t k = i--; k < after; k++) {
