@@ -149,7 +149,7 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     s.drover("subject", "finalize", "1")
 
 
-LOAF_LINKS = {"crumbs": "loaf", "seeds": "crumb", "slips": "loaf", "wrappers": "code", "crusts": "loaf"}
+LOAF_LINKS = {"crumbs": "loaf", "seeds": "crumb", "dockets": "loaf", "wrappers": "code", "crusts": "loaf"}
 
 
 def erase_a_baker(s):
@@ -160,21 +160,21 @@ def erase_a_baker(s):
         CREATE TABLE loaves (id int PRIMARY KEY, baker int, code varchar(9) UNIQUE, {refers("baker", "bakers")});
         CREATE TABLE crumbs (id int PRIMARY KEY, loaf int, email varchar(40));
         CREATE TABLE seeds (id int PRIMARY KEY, crumb int);
-        CREATE TABLE slips (id int PRIMARY KEY, loaf int);
+        CREATE TABLE dockets (id int PRIMARY KEY, loaf int);
         CREATE TABLE wrappers (id int PRIMARY KEY, email varchar(40), code varchar(9),
                                FOREIGN KEY (code) REFERENCES loaves (code));
         CREATE TABLE crusts (id int PRIMARY KEY, email varchar(40), loaf int,
                              FOREIGN KEY (loaf) REFERENCES loaves (ID));
         INSERT INTO bakers VALUES (1, 'a@x'), (2, 'b@x'); INSERT INTO loaves VALUES (1, 1, 'one'), (2, 1, 'two');
         INSERT INTO crumbs SELECT id, id, NULL FROM loaves; INSERT INTO seeds SELECT id, id FROM crumbs;
-        INSERT INTO slips SELECT id, id FROM loaves; INSERT INTO wrappers SELECT id, 'a@x', code FROM loaves;
+        INSERT INTO dockets SELECT id, id FROM loaves; INSERT INTO wrappers SELECT id, 'a@x', code FROM loaves;
         INSERT INTO crusts SELECT id, 'a@x', id FROM loaves;""")
     s.write_map("""
       bakers: {store: db, find: {email: email}}
       loaves: {store: db, find: {baker: bakers.id}}
       crumbs: {store: db, find: [{loaf: loaves.id}, {email: email}]}
       seeds: {store: db, find: {crumb: crumbs.id}}
-      slips: {store: db, find: {loaf: loaves.id}, mask: {loaf: null}}
+      dockets: {store: db, find: {loaf: loaves.id}, mask: {loaf: null}}
       wrappers: {store: db, find: {email: email}}
       crusts: {store: db, find: {email: email}}""", "[email]")
     before = [s.rows(table) for table in ("loaves", *LOAF_LINKS)]
