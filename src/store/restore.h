@@ -63,7 +63,7 @@ struct dr_restore {
      * that their children cannot have a parent yet. */
     json_t *parents;
     /* The deleted rows that the other parts have not put back, or NULL: {"[schema.]table": {KEY:
-     * whether another row has the key}}. KEY is dr_json_text of a reject's key. */
+     * true}}. KEY is dr_json_text of a reject's key. */
     json_t *lost;
     /* Optional. What later operations did: {"key_field"} by which one gave out the collection's
      * shard keys, and the {"successor"} into which one is copying it. *out is borrowed. */

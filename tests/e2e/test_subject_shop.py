@@ -16,7 +16,7 @@ from mongo_bson import Bin
 from redis_site import wait_until
 from s3_client import send
 from secrecy import spellings, unpacked
-from shop import Shop, email, mark, why_missing
+from shop import MAP, Shop, email, mark, why_missing
 from harness import DROVER, INPUT, IS_LONG, KILLED, REFUSED, choose, run_each, skip_suite_if
 
 PAUSED = 8
@@ -93,8 +93,10 @@ def kills_and_an_outage_leave_no_trace_and_the_rollback_undoes_all(shop):
 
 @case
 def a_rollback_gives_a_strangers_document_nothing(shop):
-    before = shop.dump()
     cart = next(cart for cart in shop.documents.find("shop", "carts") if cart["lines"][0]["coupon"] == "c4000")
+    shop.redis("SET", f"cart:{4000:024x}", mark(4))
+    (shop.data / "subject-map.yaml").write_text(MAP.replace('keys: [', 'keys: ["cart:{carts._id}", '))
+    before = shop.dump()
     shop.run(*erase(4))
     shop.documents.insert("shop", "carts", [{"_id": cart["_id"], "owner": {"id": 44}}])
     foreseen = shop.json("rollback", "1", "--dry-run")["items"]

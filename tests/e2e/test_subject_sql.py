@@ -140,9 +140,8 @@ def a_rollback_links_nothing_to_a_strangers_row(s):
     assert "5 items" in json.loads(s.drover("subject", "list", "--json"))["erasures"][0]["caveat"]
     assert "5 items" in s.drover("subject", "finalize", "1", code=REFUSED)
     s.sql("DELETE FROM leases WHERE id = 1;")
-    if s.kind != "sqlite":  # whose foreign keys are not enforced
-        s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
-        assert s.roll_back_as_foreseen(BLOCKED) == [9, 1, 1, 0]
+    s.sql("UPDATE huts SET id = 3, street = 'one' WHERE id = 1;")
+    assert s.roll_back_as_foreseen() == [9, 2, 0, 0]
     s.sql("DELETE FROM huts WHERE id <> 2;")
     assert s.roll_back_as_foreseen() == [11, 0, 0, 0]
     assert [s.rows(table) for table in tables] == before
@@ -184,24 +183,60 @@ def erase_a_baker(s):
 
 @case("sqlite", "postgres", "mariadb", long=ALL)
 def a_rollback_gives_a_stranger_nothing_by_any_kind_of_link(s):
-    orphans = [] if s.kind == "sqlite" else ["crusts"]  # which a server refuses
-    for stranger, conflicts, misfits in (("(1, 2, 'one')", list(LOAF_LINKS), []),
-                                         ("(3, 2, 'one')", ["wrappers"], orphans)):
+    for change, remedy, code in (
+            ("INSERT INTO loaves VALUES (1, 2, 'new');", "DELETE FROM loaves WHERE baker = 2;", 0),
+            ("INSERT INTO loaves VALUES (3, 2, 'one');", "DELETE FROM loaves WHERE baker = 2;", 0),
+            ("ALTER TABLE loaves RENAME TO breads;", "ALTER TABLE breads RENAME TO loaves;", BLOCKED)):
         before = erase_a_baker(s)
-        s.sql(f"INSERT INTO loaves VALUES {stranger};")
+        s.sql(change)
         for _ in range(2):
-            counts = s.roll_back_as_foreseen(BLOCKED if misfits else 0)
-            assert counts == [12 - len(conflicts + misfits), 1 + len(conflicts), len(misfits), 0], counts
+            counts = s.roll_back_as_foreseen(code)
+            assert counts == ([1, 0, 12, 0] if code else [7, 6, 0, 0]), counts
             for table, column in LOAF_LINKS.items():
-                ids = s.rows(table, f"{column} IS NOT NULL", columns="id")
-                assert ids == (["2"] if table in conflicts + misfits else ["1", "2"]), (table, ids)
-        s.sql("DELETE FROM loaves WHERE baker = 2;")
+                assert s.rows(table, f"{column} IS NOT NULL", columns="id") == ([] if code else ["2"]), table
+        s.sql(remedy)
         assert s.roll_back_as_foreseen() == [13, 0, 0, 0]
         assert [s.rows(table) for table in ("loaves", *LOAF_LINKS)] == before
     erase_a_baker(s)
     s.sql("INSERT INTO bakers VALUES (1, 'c@x');")
     assert s.roll_back_as_foreseen()[3] == 10
     assert not any(s.rows(table, f"{column} IS NOT NULL") for table, column in LOAF_LINKS.items())
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def a_rollback_follows_binary_keys_and_leaves_a_strangers_row_alone(s):
+    binary, value = {"postgres": ("bytea", "'\\x017f'"), "sqlite": ("blob", "x'017f'")}.get(
+        s.kind, ("varbinary(2)", "x'017f'"))
+    s.sql(f"""CREATE TABLE anglers (id int PRIMARY KEY, email varchar(40) UNIQUE, phone varchar(9));
+        CREATE TABLE piers (id int PRIMARY KEY); CREATE TABLE reels (id int PRIMARY KEY, angler int);
+        CREATE TABLE boats (id {binary} PRIMARY KEY, angler int, pier int, reel int,
+                            {refers("pier", "piers", "ON DELETE SET NULL")},
+                            {refers("reel", "reels", "ON DELETE SET NULL")});
+        CREATE TABLE oars (id int PRIMARY KEY, boat varchar(9));
+        CREATE TABLE hails (id int PRIMARY KEY, phone varchar(9));
+        INSERT INTO anglers VALUES (1, 'a@x', '555 1234'); INSERT INTO piers VALUES (1);
+        INSERT INTO reels VALUES (1, 1);
+        INSERT INTO boats VALUES ({value}, 1, 1, 1); INSERT INTO oars VALUES (1, '017f');
+        INSERT INTO hails VALUES (1, '555 1234');""")
+    s.write_map("""
+      anglers: {store: db, find: {email: email}}
+      hails: {store: db, find: {phone: anglers.phone}}
+      boats: {store: db, find: {angler: anglers.id}}
+      reels: {store: db, find: {angler: anglers.id}}
+      piers: {store: db, find: {id: boats.pier}}
+      oars: {store: db, find: {boat: {from: boats.id, as: hex}}}""", "[email]")
+    tables = "anglers", "hails", "boats", "reels", "piers", "oars"
+    before = [s.rows(table) for table in tables]
+    s.subject("erase", "email=a@x", "--yes")
+    s.sql("INSERT INTO anglers VALUES (2, 'a@x', NULL);")  # she is back, and nobody can take her phone number
+    s.drover("rollback", "1", "--yes")
+    assert [len(s.rows(table)) for table in tables] == [1, 1, 0, 0, 1, 0]
+    s.sql(f"DELETE FROM anglers; INSERT INTO boats VALUES ({value}, 2, NULL, NULL);")
+    s.drover("rollback", "1", "--yes")
+    assert not s.rows("boats", "pier IS NOT NULL OR reel IS NOT NULL") + s.rows("oars")
+    s.sql("DELETE FROM boats;")
+    s.drover("rollback", "1", "--yes")
+    assert [s.rows(table) for table in tables] == before
 
 
 @case("postgres", long=ALL)

@@ -18,10 +18,11 @@ void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line)
                          json_string_nocheck(part->store_url), "lines");
         (void)json_array_append_new(lost, last);
     }
-    (void)json_array_append_new(
-        json_object_get(last, "lines"),
-        json_pack("{s:O, s:O?, s:O?}", "table", json_object_get(line, "table"), "key",
-                  json_object_get(line, "key"), "cause", json_object_get(line, "cause")));
+    json_t *kept =
+        json_pack("{s:O, s:O*, s:O*, s:O*}", "table", json_object_get(line, "table"), "key",
+                  json_object_get(line, "key"), "fate", json_object_get(line, "fate"), "cause",
+                  json_object_get(line, "cause"));
+    (void)json_array_append_new(json_object_get(last, "lines"), kept);
 }
 
 static void add_key(json_t *tables, const json_t *line)
@@ -35,8 +36,7 @@ static void add_key(json_t *tables, const json_t *line)
         (void)json_object_set_new(tables, table, json_object());
     }
     DR_AUTO(free) char *text = dr_json_text(key);
-    (void)json_object_set_new(json_object_get(tables, table), text,
-                              json_boolean(dr_lost_has_cause(line, DR_REJECT_KEY_TAKEN)));
+    (void)json_object_set_new(json_object_get(tables, table), text, json_true());
 }
 
 void dr_lost_aim(struct dr_undo *u, const char *store_url)

@@ -41,31 +41,40 @@ void dr_undo_fini(struct dr_undo *u)
     json_decref(u->restore.lost);
     json_decref(u->lost);
     u->restore.mentions = u->restore.lost = u->lost = NULL;
-    dr_choice_fini(&u->orphans);
+    dr_choice_fini(&u->orphans[DR_FATE_CONFLICT]);
+    dr_choice_fini(&u->orphans[DR_FATE_MISFIT]);
 }
 
-static const struct dr_reject orphaned = {
-    DR_REJECT_PARENT_CONFLICT,
-    .reason = "it belongs to an item that is in conflict with a newer one"};
+static const struct dr_reject orphaned[] = {
+    [DR_FATE_CONFLICT] = {DR_REJECT_PARENT_CONFLICT,
+                          .reason = "it belongs to an item that is in conflict with a newer one"},
+    [DR_FATE_MISFIT] = {DR_REJECT_PARENT_MISFIT,
+                        .reason =
+                            "it belongs to an item that does not fit, and comes back with it"}};
 
 const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame, uint64_t item)
 {
-    const struct dr_reject *later = dr_later_reject(u, frame, item);
-    return later == NULL &&
-                   dr_choice_has_item(dr_choice_frame(&u->orphans, u->step_id, frame), item)
-               ? &orphaned
-               : later;
+    const struct dr_reject *reject = dr_later_reject(u, frame, item);
+    for (int fate = DR_FATE_CONFLICT; reject == NULL && fate <= DR_FATE_MISFIT; fate++) {
+        const struct dr_chosen_frame *f = dr_choice_frame(&u->orphans[fate], u->step_id, frame);
+        reject = dr_choice_has_item(f, item) ? &orphaned[fate] : NULL;
+    }
+    return reject;
 }
 
 bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame)
 {
-    return dr_later_has_frame(u, frame) || dr_choice_frame(&u->orphans, u->step_id, frame) != NULL;
+    return dr_later_has_frame(u, frame) ||
+           dr_choice_frame(&u->orphans[DR_FATE_CONFLICT], u->step_id, frame) != NULL ||
+           dr_choice_frame(&u->orphans[DR_FATE_MISFIT], u->step_id, frame) != NULL;
 }
 
+/* The causes of orphans are also those of other rejects. */
 bool dr_undo_is_withheld(const struct dr_reject *reject)
 {
     return reject->cause == DR_REJECT_LATER || reject->cause == DR_REJECT_LATER_UNKNOWN ||
-           reject->reason == orphaned.reason;
+           reject->reason == orphaned[DR_FATE_CONFLICT].reason ||
+           reject->reason == orphaned[DR_FATE_MISFIT].reason;
 }
 
 void dr_undo_discard(struct dr_undo *u)

@@ -41,9 +41,10 @@ struct dr_undo {
     void *arg;
     struct dr_later *later; /* later.h; owned, and may be handed on to the next step */
     /* In the rollback of a part, or NULL: the deleted items that the parts before it have not put
-     * back, as [{"op", "store", "lines": [{"table", "key", "cause"}]}]. See lost.h. */
+     * back, as [{"op", "store", "lines": [{"table", "key", "fate", "cause"}]}]. See lost.h. */
     json_t *lost;
-    struct dr_choice orphans; /* the step's items that would go to a stranger because of those */
+    /* The items that might go to a stranger because of those, by the fate that they share. */
+    struct dr_choice orphans[DR_FATE_MISFIT + 1];
 };
 /* For writing, without options. Borrows `data_dir`. */
 void dr_undo_init(struct dr_undo *u, const char *data_dir, const struct dr_lease *l);
@@ -52,7 +53,7 @@ void dr_undo_fini(struct dr_undo *u);
 /* Why this item of the step must not be written, or NULL: it is an orphan, or a later operation has
  * taken it. There are at most DR_WITHHELD_REASONS different results. They have no key, and are
  * valid until the next dr_later_look. */
-enum { DR_WITHHELD_REASONS = 3 };
+enum { DR_WITHHELD_REASONS = 4 };
 const struct dr_reject *dr_undo_withheld(const struct dr_undo *u, uint64_t frame, uint64_t item);
 bool dr_undo_withholds(const struct dr_undo *u, uint64_t frame); /* any item of it */
 bool dr_undo_is_withheld(const struct dr_reject *reject);        /* a copy of such a result */

@@ -194,6 +194,32 @@ static json_t *clears_json(const struct subject_site *site, json_t *match)
     return clears;
 }
 
+/* The columns of unique indexes but for the key, and whether each is unique alone. Whoever has a
+ * person's address now is taken for that person. */
+static json_t *unique_json(const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    json_t *unique = json_object();
+    for (uint32_t u = 0; u < t->unique_count; u++) {
+        const struct dr_sql_columns *all = &t->unique[u].columns;
+        for (uint32_t n = 0; !t->unique[u].is_primary && n < all->count; n++) {
+            const char *name = t->column[all->at[n]].name;
+            dr_json_put(&unique, name,
+                        json_boolean(all->count == 1 || dr_json_get_flag(unique, name)));
+        }
+    }
+    for (uint32_t k = 0; k < t->key.count; k++) {
+        (void)json_object_del(unique, t->column[t->key.at[k]].name);
+    }
+    for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
+        if (term != NULL && strcasestr(term->piece[0].text, SUBJECT_ADDRESSES) != NULL) {
+            (void)json_object_del(unique, term->field);
+        }
+    }
+    return unique;
+}
+
 /* `items` have given the values. Takes the reference of `match`. Returns the place, borrowed. */
 static json_t *add_place(struct recorder *r, const struct subject_site *site, const json_t *items,
                          json_t *match)
@@ -209,6 +235,9 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     if (site->table != NULL ? site->table->key.count == 1 : p->kind == DR_SUBJECT_MONGODB) {
         const struct dr_sql_table *t = site->table;
         dr_json_put(&place, "key", json_string(t != NULL ? t->column[t->key.at[0]].name : "_id"));
+    }
+    if (site->table != NULL && site->action == DR_SUBJECT_DELETE && !site->is_mention) {
+        dr_json_put(&place, "unique", unique_json(site));
     }
     if (site->table != NULL && site->table->dialect == DR_SQL_SQLITE) {
         json_t *columns = json_array();

@@ -176,8 +176,65 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
     json_decref(jobs);
 }
 
-/* Masks come first, because they let go of rows. A place comes before those that it was found
- * from, unless their rows refer to it. Returns the number of sites in `order`. */
+/* Whether `from` comes after `to`, perhaps through others. Fills `seen`, which is zeroed. */
+// NOLINTNEXTLINE(misc-no-recursion)
+static bool comes_after(const bool *follows, size_t count, size_t from, size_t to, bool *seen)
+{
+    seen[from] = true;
+    for (size_t k = 0; k < count && !seen[to]; k++) {
+        if (follows[from * count + k] && !seen[k]) {
+            (void)comes_after(follows, count, k, to, seen);
+        }
+    }
+    return seen[to];
+}
+
+/* Such as the address of an order. Deleting it first would clear references in rows that are about
+ * to go, so that they would be archived without them. A person's own row goes last all the same. */
+static bool is_mentioned_by(const struct subject_search *s, const struct subject_site *site,
+                            const struct subject_site *other)
+{
+    bool is_found_by_key = false, is_mentioned = false;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_lookup *l = &site->place->lookup[i];
+        is_found_by_key |=
+            site->table != NULL && l->source == other->place && subject_compares_key(site, l);
+    }
+    for (size_t i = 0; is_found_by_key && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        is_mentioned |= l->parent == site && l->table == other->table && l->is_mention;
+    }
+    return is_mentioned && site->action == DR_SUBJECT_DELETE && !other->is_person;
+}
+
+/* For each pair of sites, by their indexes: whether the first is erased after the second. A place
+ * comes before those that it was found from, unless their rows refer to it. */
+static bool *find_precedence(const struct subject_search *s, struct subject_site **order,
+                             size_t count)
+{
+    const size_t n = s->site_count;
+    bool *follows = dr_calloc(n * n, sizeof *follows);
+    DR_AUTO(free) bool *seen = dr_calloc(n, sizeof *seen);
+    for (size_t i = 0; i < count * count; i++) {
+        const struct subject_site *site = order[i / count], *other = order[i % count];
+        follows[site->index * n + other->index] = must_follow(s, site, other);
+    }
+    for (size_t i = 0; i < count; i++) {
+        for (size_t k = 0; k < i; k++) {
+            if (!subject_is_found_from(s, order[k], order[i])) {
+                continue;
+            }
+            const bool is_reversed = is_mentioned_by(s, order[k], order[i]);
+            const size_t first = order[is_reversed ? i : k]->index;
+            const size_t second = order[is_reversed ? k : i]->index;
+            memset(seen, 0, n * sizeof *seen);
+            follows[second * n + first] |= !comes_after(follows, n, first, second, seen);
+        }
+    }
+    return follows;
+}
+
+/* Masks come first, because they let go of rows. Returns the number of sites in `order`. */
 static size_t sort_sites(const struct subject_search *s, struct subject_site **order, bool *is_last)
 {
     size_t count = 0;
@@ -190,15 +247,15 @@ static size_t sort_sites(const struct subject_search *s, struct subject_site **o
             }
         }
     }
+    DR_AUTO(free) bool *follows = find_precedence(s, order, count);
     for (size_t i = 0, moves = 0; i < count; i++) {
         struct subject_site *site = order[i];
         size_t after = i;
         for (size_t k = 0; k < count; k++) {
-            const bool follows = must_follow(s, site, order[k]);
-            if (follows || (k < i && subject_is_found_from(s, order[k], site))) {
+            if (follows[site->index * s->site_count + order[k]->index]) {
                 is_last[site->index] = is_last[site->index] || is_last[order[k]->index];
+                after = k > after ? k : after;
             }
-            after = follows && k > after ? k : after;
         }
         if (after > i && moves++ < count * count) { /* keys may form a ring */
             for (size_t k = i--; k < after; k++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The parents that a dry run has left out, because another part of the operation would put them
- * back, and those that another part could not put back (`parents` and `lost` in struct dr_restore).
- * Runs on the loader's thread. */
+ * back, and the rows that another part could not put back (`parents` and `lost` in struct
+ * dr_restore). Runs on the loader's thread. */
 #include <string.h>
 
 #include "base/json_build.h"
@@ -65,64 +65,21 @@ bool dr_sql_awaits_parent(const struct dr_restore *restore, const struct dr_sql_
     return true;
 }
 
-bool sql_rows_has_lost(const struct sql_run *r)
+bool dr_sql_is_lost(const struct dr_restore *restore, const struct dr_sql_shape *shape,
+                    const struct dr_value *value)
 {
-    return r->load->restore != NULL && json_object_size(r->load->restore->lost) > 0;
-}
-
-/* The member of `lost` for the row to which the values refer by this key, if any of those is
- * written; or NULL. */
-static const json_t *find_lost(const json_t *lost, const struct sql_target *t,
-                               const struct dr_sql_foreign_key *key, const struct dr_value *value,
-                               const bool *is_written)
-{
-    DR_AUTO(free) char *name = dr_asprintf("%s.%s", key->parent_schema, key->parent_table);
-    const json_t *by_whole_name = json_object_get(lost, name);
-    const json_t *by_table = json_object_get(lost, key->parent_table);
-    if (by_whole_name == NULL && by_table == NULL) {
-        return NULL;
+    if (restore == NULL || json_object_size(restore->lost) == 0 || value == NULL) {
+        return false;
     }
-    DR_AUTO(json) json_t *parent = json_object();
-    bool is_any_written = is_written == NULL;
-    for (uint32_t k = 0; k < key->columns.count; k++) {
-        for (uint32_t i = 0; i < t->pair_count; i++) {
-            if (t->pair[i].to == &t->table->column[key->columns.at[k]]) {
-                dr_json_put(&parent, key->parent_column[k],
-                            sql_rows_show_value(t->pair[i].from, value[i]));
-                is_any_written = is_any_written || is_written[i];
-            }
-        }
+    DR_AUTO(json) json_t *key = json_object();
+    for (uint32_t k = 0; k < shape->key.count; k++) {
+        const struct dr_sql_column *c = &shape->column[shape->key.at[k]];
+        dr_json_put(&key, c->name, sql_rows_show_value(c, value[shape->key.at[k]]));
     }
-    if (parent == NULL || !is_any_written) {
-        return NULL;
-    }
-    DR_AUTO(free) char *text = dr_json_text(parent);
-    const json_t *found = json_object_get(by_whole_name, text);
-    return found != NULL ? found : json_object_get(by_table, text);
-}
-
-/* A conflict counts first, because mending the other parent would not help. On SQLite, whose keys
- * are not enforced, a row may come back without its parent. */
-void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value,
-                            const bool *is_written)
-{
-    const struct sql_target *t = item->target;
-    const char *missing = NULL;
-    for (uint32_t i = 0; i < t->table->foreign_key_count; i++) {
-        const struct dr_sql_foreign_key *key = &t->table->foreign_key[i];
-        const json_t *is_taken = find_lost(r->load->restore->lost, t, key, value, is_written);
-        if (json_is_true(is_taken)) {
-            sql_rows_reject(item, DR_REJECT_PARENT_CONFLICT,
-                            dr_sql_format(&r->x, "another row has the key of its parent in %s",
-                                          key->parent_table));
-            return;
-        }
-        missing = is_taken != NULL ? key->parent_table : missing;
-    }
-    if (missing != NULL && r->x.dialect != DR_SQL_SQLITE) {
-        sql_rows_reject(item, DR_REJECT_PARENT_MISFIT,
-                        dr_sql_format(&r->x, "its parent in %s was not put back", missing));
-    }
+    DR_AUTO(free) char *name = dr_asprintf("%s.%s", shape->schema, shape->table);
+    DR_AUTO(free) char *text = key == NULL ? NULL : dr_json_text(key);
+    return dr_json_get_flag(json_object_get(restore->lost, name), text) ||
+           dr_json_get_flag(json_object_get(restore->lost, shape->table), text);
 }
 
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t)

@@ -250,20 +250,8 @@ static void write_for_good(struct sql_run *r, struct sql_list items)
     (void)verify_all(r, false);
 }
 
-static void refuse_orphans(struct sql_run *r)
-{
-    for (struct sql_target *t = r->target; sql_rows_has_lost(r) && is_target(r, t); t++) {
-        for (size_t i = 0; t->obstacle == NULL && i < t->item_count; i++) {
-            if (t->item[i].state == SQL_TODO) {
-                sql_rows_refuse_orphan(r, &t->item[i], t->item[i].row->value, NULL);
-            }
-        }
-    }
-}
-
 static void write_all(struct sql_run *r, bool mutes)
 {
-    refuse_orphans(r);
     struct sql_list items = sql_rows_order(r, true);
     if (items.count > 0) {
         struct sql_watch *relatives = sql_rows_watch_relatives(r);
@@ -463,7 +451,7 @@ static enum dr_code run_load(struct dr_sql_loader *loader, const struct dr_sql_l
         } else if (purpose == TO_MEND) {
             mend_all(r);
         } else {
-            look_all(r, mutes || !is_writing || sql_rows_has_lost(r));
+            look_all(r, mutes || !is_writing);
         }
         if (is_writing && sql_rows_ok(r)) {
             write_all(r, mutes);

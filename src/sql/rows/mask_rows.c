@@ -321,32 +321,25 @@ static bool write_some(struct masking *m, struct sql_list items)
     return false;
 }
 
-/* Rejects the items whose undo would refer to a row that did not come back. Returns the others. */
-static struct sql_list refuse_orphans(struct masking *m, struct sql_list items)
+/* Another row may have the key of one that was masked and then deleted. Returns the others. */
+static struct sql_list refuse_lost(struct masking *m, struct sql_list items)
 {
-    struct sql_run *r = &m->run;
-    struct sql_list left = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
-    struct dr_value *value = sql_rows_alloc(r, m->target.pair_count, sizeof *value);
-    bool *is_written = sql_rows_alloc(r, m->target.pair_count, sizeof *is_written);
-    for (size_t n = 0; sql_rows_ok(r) && n < items.count; n++) {
+    struct sql_list left = {sql_rows_alloc(&m->run, items.count, sizeof(struct sql_item *)), 0};
+    for (size_t n = 0; sql_rows_ok(&m->run) && n < items.count; n++) {
         struct sql_item *item = items.at[n];
-        memcpy(value, item->value, m->target.pair_count * sizeof *value);
-        for (uint32_t i = 0; i < m->count; i++) {
-            const struct masked_cell *cell = &sql_mask_row(item)->cell[i];
-            value[m->column[i].pair] = cell->wanted;
-            is_written[m->column[i].pair] = dr_value_compare(&cell->wanted, &cell->now) != 0;
+        if (dr_sql_is_lost(m->run.load->restore, m->target.part->shape, item->row->value)) {
+            sql_rows_reject(item, DR_REJECT_GONE, "it was deleted too, and has not come back");
+        } else {
+            left.at[left.count++] = item;
         }
-        sql_rows_refuse_orphan(r, item, value, is_written);
-        left.at[left.count] = item;
-        left.count += item->state != SQL_REJECTED;
     }
     return left;
 }
 
 void sql_mask_write(struct masking *m, struct sql_list items)
 {
-    if (sql_rows_has_lost(&m->run)) {
-        items = refuse_orphans(m, items);
+    if (m->is_undo) {
+        items = refuse_lost(m, items);
         if (items.count == 0) {
             return;
         }

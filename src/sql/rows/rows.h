@@ -97,6 +97,9 @@ struct dr_sql_part {
 };
 /* Applies restore->mentions to the archived values, as a load does. `restore` may be NULL. */
 void dr_sql_clear_mentions(const struct dr_sql_part *part, const struct dr_restore *restore);
+/* Whether another part has deleted the row with this key, and has not put it back. */
+bool dr_sql_is_lost(const struct dr_restore *restore, const struct dr_sql_shape *shape,
+                    const struct dr_value *value);
 /* Whether a dry run has left out rows to which this table may refer. Both may be NULL. */
 bool dr_sql_lacks_parents(const struct dr_restore *restore, const struct dr_sql_table *table);
 /* Whether that may be why this foreign key has refused a row. */

@@ -167,11 +167,6 @@ json_t *sql_rows_show_value(const struct dr_sql_column *c, struct dr_value v);
 bool sql_rows_lacks_parent(const struct dr_restore *restore, const struct dr_sql_foreign_key *key);
 /* Warns that a foreign key of the table is not tried. */
 void sql_rows_assume_parents(struct sql_run *r, const struct sql_target *t);
-bool sql_rows_has_lost(const struct sql_run *r);
-/* Rejects the item if it would write a reference to a row in restore->lost. Both arrays have one
- * member for each pair. Without `is_written`, all are. */
-void sql_rows_refuse_orphan(struct sql_run *r, struct sql_item *item, const struct dr_value *value,
-                            const bool *is_written);
 /* Notes that the table gets rows back. */
 void sql_rows_note_parents(struct sql_run *r, const struct sql_target *t);
 

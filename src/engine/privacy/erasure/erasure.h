@@ -25,6 +25,8 @@
  * - unowned: like `shared`, ids in archived items that no live or archived person has.
  * - former: {IDENTIFIER: {VALUE: TIME}}, until when a key was not the person's.
  * - key: the column of the primary key, if that has only one.
+ * - unique: {COLUMN: whether it is unique alone}, for the other unique indexes of an SQL table;
+ *   optional.
  * - store: the URL as a parsed job has it. Its password is not kept.
  * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
  * - table: a table or collection, with or without its schema; none for keys and objects.

@@ -51,10 +51,11 @@ DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct e
 /* `named` is an object that keeps lines of the conflicts by the items that they name. A line
  * without a key stands for all items of its table. */
 void erasure_named_add(json_t *named, const json_t *line);
-/* Those of a member of dr_undo.lost that have this cause. */
-void erasure_named_add_cause(json_t *named, const json_t *part, enum dr_reject_cause cause);
+/* Of a part in dr_undo.lost: its lines that have a key, and this text in that member. */
+void erasure_named_add_lost(json_t *named, const json_t *part, const char *member,
+                            const char *text);
 const json_t *erasure_named_find(json_t *named, struct erasure_item *item); /* or NULL */
-/* Sets env->undo->orphans, for one step of a part. */
+/* Adds to env->undo->orphans those of one step of a part. */
 DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
                                           const struct dr_archive_object *step, struct dr_err *err);
 

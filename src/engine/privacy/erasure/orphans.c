@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the items that the rollback of an erasure would give to a stranger: those that were found
- * by a value of an item which has not come back, because another has its key or a unique value. The
- * record's places say which item was found from which, in any store. No state; any thread. */
+ * by the key or a unique value of an item which has not come back, and which another has or may
+ * get. The record's places say which item was found from which, in any store. No state; any thread.
+ */
 #include <string.h>
 #include <strings.h>
 
@@ -31,7 +32,12 @@ void erasure_named_add(json_t *named, const json_t *line)
     json_object_foreach(key, column, value)
     {
         dr_str_addf(&form, "\n%s", column);
-        (void)erasure_json_value(value, append_value, &values);
+        if (dr_json_get_text(value, "$blob") != NULL) {
+            dr_str_addf(&values, "\\x%s\n", dr_json_get_text(value, "$blob"));
+        }
+        if (strcmp(column, "_rowid_") != 0) { /* which readers do not show */
+            (void)erasure_json_value(value, append_value, &values);
+        }
     }
     if (json_object_get(named, dr_str_text(&form)) == NULL) {
         (void)json_object_set_new_nocheck(named, dr_str_text(&form),
@@ -67,122 +73,187 @@ const json_t *erasure_named_find(json_t *named, struct erasure_item *item)
     return NULL;
 }
 
-void erasure_named_add_cause(json_t *named, const json_t *part, enum dr_reject_cause cause)
+void erasure_named_add_lost(json_t *named, const json_t *part, const char *member, const char *text)
 {
     const json_t *lines = json_object_get(part, "lines");
     for (size_t i = 0; i < json_array_size(lines); i++) {
-        if (dr_lost_has_cause(json_array_get(lines, i), cause)) {
-            erasure_named_add(named, json_array_get(lines, i));
+        const json_t *line = json_array_get(lines, i);
+        if (dr_json_has_text(line, member, text) &&
+            json_object_size(json_object_get(line, "key")) > 0) {
+            erasure_named_add(named, line);
         }
     }
 }
 
 /* ---- the values that may be a stranger's ---- */
 
-/* A person does not belong to the items that lead to them. */
+/* The times in the sets. An item fits a value unless its own time is later. */
+enum { KEY_IS_FREE = 1, MAY_BE_TAKEN = 2 };
+
+static bool masks_no_link(const struct erasure_item *item, const json_t *place)
+{
+    const char *path = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(json_object_get(place, "match"), path, ignored)
+    {
+        if (erasure_row_is_masked(item->row, path)) {
+            return false;
+        }
+    }
+    return erasure_row_is_masked(item->row, NULL);
+}
+
+/* A person does not belong to the items that lead to them. A mask that has left the link alone is
+ * undone if nobody has the key. */
 static bool is_orphan(struct erasure_item *item, const struct erasure_marks *m)
 {
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
-        if (!dr_json_get_flag(place, "person") && erasure_item_fits(item, m, place)) {
+        item->at = KEY_IS_FREE;
+        if (dr_json_get_flag(place, "person") || !erasure_item_fits(item, m, place)) {
+            continue;
+        }
+        item->at = MAY_BE_TAKEN;
+        if (erasure_item_fits(item, m, place) || !masks_no_link(item, place)) {
             return true;
         }
     }
     return false;
 }
 
-struct gifts {
+/* Whether the column is in the item's key; with `is_alone`, whether it is the whole key. `line` is
+ * NULL for an orphan. */
+static bool is_key(const json_t *place, const char *path, const json_t *line, bool is_alone)
+{
+    json_t *key = json_object_get(line, "key");
+    bool is_it = strcasecmp(path, dr_json_get_string(place, "key")) == 0;
+    const char *column = NULL;
+    json_t *ignored = NULL;
+    json_object_foreach(!is_alone || json_object_size(key) == 1 ? key : NULL, column, ignored)
+    {
+        is_it |= strcasecmp(path, column) == 0;
+    }
+    return is_it;
+}
+
+/* The same for the other unique indexes. The record knows only those of SQL tables. */
+static bool is_unique(const json_t *place, const char *path, const json_t *line, bool is_alone)
+{
+    const json_t *unique = json_object_get(place, "unique");
+    if (unique == NULL) {
+        return dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN) &&
+               !dr_json_get_flag(place, "person");
+    }
+    return is_alone ? dr_json_get_flag(unique, path) : json_object_get(unique, path) != NULL;
+}
+
+struct gift {
     struct erasure_item *item;
     const struct erasure_marks *marks;
     json_t *sets;
     json_t *values; /* the item's, by their identifiers */
     const char *name;
+    dr_wall_ms time;
 };
 
 static bool take_gift(void *arg, const char *value, size_t bytes)
 {
-    const struct gifts *g = arg;
+    const struct gift *g = arg;
+    DR_AUTO(free) char *folded = dr_malloc(bytes + 1);
     g->item->has_failed |=
-        !erasure_sets_add(g->sets, g->name, g->marks->stored.key, value, bytes, INT64_MAX) ||
+        !erasure_sets_add(g->sets, g->name, g->marks->stored.key, folded,
+                          erasure_fold(value, bytes, folded), g->time) ||
         json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
     return false;
 }
 
-/* Adds the values by which other items were found from this one. Identities are the request's. */
-static void add_gifts(struct erasure_item *item, const struct erasure_marks *m, bool spares_key,
-                      json_t *sets)
+static bool gives_values(const json_t *place, const struct dr_archived_table *table)
+{
+    return erasure_place_does(place, "delete") && erasure_place_has_table(place, table) &&
+           json_object_size(json_object_get(place, "gives")) > 0;
+}
+
+/* Adds the values by which other items were found from this one. Those that may be anybody's, such
+ * as a tenant, count only in a combination with a part of a key or of a unique index. */
+static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const json_t *line)
 {
     DR_AUTO(json) json_t *values = json_object();
-    struct gifts g = {.item = item, .marks = m, .sets = sets, .values = values};
+    DR_AUTO(json) json_t *parts = json_object();
+    const bool is_key_free = dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN);
+    struct gift g = {.item = item, .marks = m, .values = values};
     const char *path = NULL;
     json_t *name = NULL;
     for (size_t i = 0; i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
-        const bool is_its_place =
-            erasure_place_does(place, "delete") && erasure_place_has_table(place, item->row->table);
-        json_object_foreach(is_its_place ? json_object_get(place, "gives") : NULL, path, name)
+        json_t *gives =
+            gives_values(place, item->row->table) ? json_object_get(place, "gives") : NULL;
+        json_object_foreach(gives, path, name)
         {
             g.name = json_string_value(name);
-            if (g.name != NULL && strchr(g.name, '.') != NULL &&
-                !(spares_key && strcasecmp(path, dr_json_get_string(place, "key")) == 0)) {
-                (void)erasure_item_values(item, path, take_gift, &g);
+            const bool is_single = is_unique(place, path, line, true);
+            g.sets = is_single || is_key(place, path, line, true) ? m->sets : m->shared;
+            g.time = is_key_free && !is_single ? KEY_IS_FREE : MAY_BE_TAKEN;
+            (void)erasure_item_values(item, path, take_gift, &g);
+            if (is_key(place, path, line, false) || is_unique(place, path, line, false)) {
+                (void)json_object_set(parts, g.name, json_true());
             }
         }
     }
-    for (size_t i = 0; json_object_size(values) > 1 && i < json_array_size(m->places); i++) {
+    g.time = MAY_BE_TAKEN;
+    g.sets = m->sets;
+    for (size_t i = 0; i < json_array_size(m->places); i++) {
+        const json_t *place = json_array_get(m->places, i);
+        const json_t *members = json_object_get(place, "together");
         DR_AUTO(str) struct dr_str names = {0};
         DR_AUTO(str) struct dr_str all = {0};
-        if (erasure_join(json_array_get(m->places, i), values, &names, &all)) {
+        bool has_part = false;
+        for (size_t k = 0; k < json_array_size(members); k++) {
+            has_part |= dr_json_get_flag(parts, json_string_value(json_array_get(members, k)));
+        }
+        if (has_part && erasure_join(place, values, &names, &all)) {
             g.name = dr_str_text(&names);
             (void)take_gift(&g, dr_str_text(&all), all.len);
         }
     }
 }
 
-/* A value that an item without such a conflict has too, like a tenant, is still the person's. */
 static enum dr_code mark_rows(struct erasure_marks *m, struct dr_rows *rows, json_t *named,
                               struct dr_err *err)
 {
-    DR_AUTO(json) json_t *taken = json_object();
     const struct dr_archived_row *row = NULL;
-    const char *name = NULL;
-    json_t *set = NULL;
     DR_TRY(dr_rows_next(rows, &row, err));
     while (row != NULL) {
         struct erasure_item item = {.row = row};
         const json_t *line = erasure_named_find(named, &item);
-        const bool is_own_loss = !is_orphan(&item, m);
-        add_gifts(&item, m, is_own_loss && dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN),
-                  line == NULL && is_own_loss ? m->shared : taken);
+        if (line != NULL || is_orphan(&item, m)) { /* whose line has no key */
+            add_gifts(m, &item, line);
+        }
         DR_TRY(erasure_item_fini(&item, err));
         DR_TRY(dr_rows_next(rows, &row, err));
-    }
-    if (!erasure_sets_merge(m->sets, taken)) {
-        return dr_fail_text(err);
-    }
-    json_object_foreach(m->shared, name, set)
-    {
-        erasure_sets_remove(m->sets, name, set);
     }
     return DR_OK;
 }
 
 static enum dr_code mark_part(struct dr_queue *q, struct erasure_marks *m, const json_t *lost,
-                              struct dr_err *err)
+                              enum dr_fate fate, struct dr_err *err)
 {
     DR_AUTO(json) json_t *named = json_object();
     struct dr_rows *rows = NULL;
     struct dr_op part;
-    bool is_nearby = false;
-    erasure_named_add_cause(named, lost, DR_REJECT_KEY_TAKEN);
-    erasure_named_add_cause(named, lost, DR_REJECT_UNIQUE_TAKEN);
+    bool is_nearby = false, is_source = false;
+    erasure_named_add_lost(named, lost, "fate", dr_fate_name(fate));
     if (json_object_size(named) + json_object_size(m->sets) == 0) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, dr_json_get_integer(lost, "op"), &part, err));
     DR_TRY(erasure_marks_aim_at(m, q, &part, &is_nearby, err));
     DR_TRY(dr_look_open_whole(q, &part, &rows, err));
-    const enum dr_code rc = mark_rows(m, rows, named, err);
+    for (uint32_t t = 0; t < dr_rows_table_count(rows); t++) {
+        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+            is_source |= gives_values(json_array_get(m->nearby, i), dr_rows_table_at(rows, t));
+        }
+    }
+    const enum dr_code rc = is_source ? mark_rows(m, rows, named, err) : DR_OK;
     dr_rows_close(rows);
     return rc;
 }
@@ -205,33 +276,22 @@ static enum dr_code list_orphans(const struct erasure_marks *m, struct dr_rows *
     return DR_OK;
 }
 
-enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
-                                  const struct dr_archive_object *step, struct dr_err *err)
+static enum dr_code find_by_fate(const struct dr_step_env *env, const struct dr_op *part,
+                                 const struct dr_archive_object *step, struct erasure_marks *m,
+                                 enum dr_fate fate, struct dr_err *err)
 {
-    DR_AUTO(marks) struct erasure_marks *m = NULL;
-    const json_t *lost = env->undo->lost;
     struct dr_rows *rows = NULL;
-    struct dr_erasure e;
     const char *name = NULL;
     json_t *sets = NULL;
     bool is_nearby = false;
-    dr_choice_fini(&env->undo->orphans);
-    enum dr_code rc = json_array_size(lost) == 0
-                          ? DR_NOT_FOUND
-                          : dr_queue_erasure(env->queue, part->parent_id, &e, err);
-    if (rc == DR_NOT_FOUND) {
-        dr_err_clear(err);
-        return DR_OK;
-    }
-    DR_TRY(rc);
-    DR_TRY(erasure_marks_add(env->queue, &e, false, &m, err));
+    m->is_folded = true;
     (void)json_object_clear(m->sets);
     json_object_foreach(m->others, name, sets)
     {
         (void)json_object_clear(sets);
     }
-    for (size_t i = 0; i < json_array_size(lost); i++) {
-        DR_TRY(mark_part(env->queue, m, json_array_get(lost, i), err));
+    for (size_t i = 0; i < json_array_size(env->undo->lost); i++) {
+        DR_TRY(mark_part(env->queue, m, json_array_get(env->undo->lost, i), fate, err));
     }
     if (json_object_size(m->sets) == 0) {
         return DR_OK;
@@ -239,7 +299,26 @@ enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr
     DR_TRY(erasure_marks_aim_at(m, env->queue, part, &is_nearby, err));
     DR_TRY(dr_rows_open_for_undo(&env->archive, step, &rows, err));
     dr_rows_name_store(rows, part->store_url);
-    rc = list_orphans(m, rows, &env->undo->orphans, err);
+    const enum dr_code rc = list_orphans(m, rows, &env->undo->orphans[fate], err);
     dr_rows_close(rows);
     return rc;
+}
+
+enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
+                                  const struct dr_archive_object *step, struct dr_err *err)
+{
+    DR_AUTO(marks) struct erasure_marks *m = NULL;
+    struct dr_erasure e;
+    if (json_array_size(env->undo->lost) == 0) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_queue_erasure(env->queue, part->parent_id, &e, err);
+    if (rc == DR_NOT_FOUND) {
+        dr_err_clear(err);
+        return DR_OK;
+    }
+    DR_TRY(rc);
+    DR_TRY(erasure_marks_add(env->queue, &e, false, &m, err));
+    DR_TRY(find_by_fate(env, part, step, m, DR_FATE_CONFLICT, err));
+    return find_by_fate(env, part, step, m, DR_FATE_MISFIT, err);
 }

@@ -93,7 +93,8 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
         DR_AUTO(json) json_t *conflicts = json_object();
         struct dr_rows *rows = NULL;
         struct dr_op part;
-        erasure_named_add_cause(conflicts, json_array_get(lost, i), DR_REJECT_KEY_TAKEN);
+        erasure_named_add_lost(conflicts, json_array_get(lost, i), "cause",
+                               dr_reject_cause_name(DR_REJECT_KEY_TAKEN));
         if (json_object_size(conflicts) > 0) {
             DR_TRY(dr_queue_op(q, dr_json_get_integer(json_array_get(lost, i), "op"), &part, err));
             DR_TRY(dr_look_open_whole(q, &part, &rows, err));

@@ -9,6 +9,8 @@
 #include "engine/address/address.h"
 #include "engine/privacy/marks/marks.h"
 
+enum { UUID_TEXT_BYTES = 36 };
+
 enum { DIGITS = DR_KEYED_HASH_BYTES - 1, NUMBER_BYTES = 24, MONTHS = 12, FEBRUARY = 1 };
 
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES])
@@ -21,6 +23,17 @@ char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR
         folded[i] = (char)tolower((unsigned char)value[i]);
     }
     return dr_keyed_hash(key, folded, bytes, out);
+}
+
+size_t erasure_fold(const char *value, size_t bytes, char *out)
+{
+    size_t length = 0;
+    for (size_t i = bytes > 2 && memcmp(value, "\\x", 2) == 0 ? 2 : 0; i < bytes; i++) {
+        if (value[i] != '-' || bytes != UUID_TEXT_BYTES) {
+            out[length++] = (char)tolower((unsigned char)value[i]);
+        }
+    }
+    return length;
 }
 
 static bool add_hash(json_t *sets, const char *name, const char *hash, dr_wall_ms until)

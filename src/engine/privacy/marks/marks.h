@@ -27,6 +27,7 @@ struct erasure_marks {
     json_t *nearby;          /* the places in the store that erasure_marks_aim has named */
     dr_wall_ms until;        /* the latest of those times */
     uint64_t added;          /* hashes that tracing has found */
+    bool is_folded;          /* the values were hashed after erasure_fold */
 };
 /* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
 DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
@@ -65,6 +66,9 @@ DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false if a text 
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
+/* The same text for the spellings that `ignore_case` and `as` take for one value. Returns its
+ * length, which is at most `bytes`. */
+size_t erasure_fold(const char *value, size_t bytes, char *out);
 /* Whether any set of the list has the value. */
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
 /* Adds a value to a set, unless it is empty or too long. False if a text is not UTF-8. */

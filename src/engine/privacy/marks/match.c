@@ -284,6 +284,11 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
     if ((set == NULL && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
         return false;
     }
+    char folded[ERASURE_VALUE_BYTES_MAX];
+    if (a->marks->is_folded) {
+        bytes = erasure_fold(value, bytes, folded);
+        value = folded;
+    }
     const json_t *until =
         json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
     if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {

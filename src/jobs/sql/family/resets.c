@@ -262,7 +262,8 @@ static bool is_due(const struct undoing *u, struct dr_sql_row *row)
 {
     struct family_restorer *x = u->restorer;
     uint64_t identity = family_row_identity(u->section, row);
-    if (family_counts_get(&x->lost, identity) > 0) {
+    if (family_counts_get(&x->lost, identity) > 0 ||
+        dr_sql_is_lost(&x->restore, &u->section->shape, row->value)) {
         return false;
     }
     bool is_assumed = family_counts_get(&x->assumed, identity) > 0;
