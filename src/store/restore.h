@@ -42,6 +42,8 @@ struct dr_reject {
     enum dr_reject_cause cause;
     const char *key;    /* JSON text: an object of the key's names and values */
     const char *reason; /* for people; quotes no value of the item */
+    /* NULL, or JSON text: the names of the columns in which the SQL row with its key may differ. */
+    const char *differs;
 };
 
 enum dr_restore_mode {

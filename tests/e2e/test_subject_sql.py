@@ -239,25 +239,23 @@ def a_rollback_follows_binary_keys_and_leaves_a_strangers_row_alone(s):
     assert [s.rows(table) for table in tables] == before
 
 
-@case("sqlite", "postgres", long=ALL)
+@case("sqlite", "postgres", "mariadb", long=ALL)
 def a_second_rollback_knows_the_rows_that_came_back_and_have_changed(s):
-    key = "serial" if s.kind == "postgres" else "int"  # which is never given out again
-    s.sql(f"""CREATE TABLE skiers (id {key} PRIMARY KEY, email varchar(40), logins int);
-        CREATE TABLE lifts (id int PRIMARY KEY, skier int, rides int);
-        CREATE TABLE stubs (id int PRIMARY KEY, lift int); INSERT INTO skiers VALUES (1, 'a@x', 0);
-        INSERT INTO lifts VALUES (1, 1, 0); INSERT INTO stubs VALUES (1, 1);""")
+    s.sql("""CREATE TABLE skiers (id int PRIMARY KEY, email varchar(40), logins int);
+        CREATE TABLE lifts (id char(4) PRIMARY KEY, skier int, rides int);
+        CREATE TABLE stubs (id int PRIMARY KEY, lift varchar(4)); INSERT INTO skiers VALUES (1, 'a@x', 0);
+        INSERT INTO lifts VALUES ('a', 1, 0), ('b', 1, 0); INSERT INTO stubs VALUES (1, 'a'), (2, 'b');""")
     s.write_map("""
-      skiers: {store: db, find: {email: email}, people: true}
+      skiers: {store: db, find: {email: email}}
       lifts: {store: db, find: {skier: skiers.id}}
       stubs: {store: db, find: {lift: lifts.id}}""", "[email]")
     s.subject("erase", "email=a@x", "--yes")
-    s.sql("INSERT INTO stubs VALUES (1, 9);")
-    assert s.roll_back_as_foreseen() == [2, 1, 0, 0]
-    s.sql("UPDATE lifts SET rides = 1;" + "UPDATE skiers SET logins = 1;" * (s.kind == "postgres"))
-    s.roll_back_as_foreseen()
-    s.sql("DELETE FROM stubs;")
-    s.roll_back_as_foreseen()
-    assert s.rows("stubs", columns="lift") == ["1"]
+    s.sql("INSERT INTO stubs VALUES (1, 'x'), (2, 'x');")
+    assert s.roll_back_as_foreseen() == [3, 2, 0, 0]
+    s.sql("""UPDATE skiers SET logins = 1; UPDATE lifts SET rides = 1; DELETE FROM stubs;
+        DELETE FROM lifts WHERE id = 'b'; INSERT INTO lifts VALUES ('b', 2, 0);""")
+    assert s.roll_back_as_foreseen() == [1, 4, 0, 0]
+    assert s.rows("stubs", columns="lift") == ["a"]
 
 
 @case("postgres", long=ALL)

@@ -16,7 +16,6 @@
 #include "engine/queue/children.h"
 #include "engine/queue/step_env.h"
 #include "engine/secrecy/secrecy.h"
-#include "engine/undo/lost.h"
 #include "sql/db/sqldb_catalog.h"
 
 #define JOB_KEY "child"
@@ -271,7 +270,6 @@ static enum dr_code run_back(struct call *c, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(dr_custody_catch_up(c->queue, &c->unasked, err));
-    DR_TRY(dr_lost_remember(c->queue, &c->unasked, err));
     DR_TRY(dr_queue_roll_back_child(c->queue, c->unasked.id, err));
     dr_fault_mark("child.turned_back");
     c->lease->mark.undo_position = (uint64_t)c->unasked.id;

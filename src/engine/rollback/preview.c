@@ -29,7 +29,7 @@ struct preview {
     dr_mono_ms healthy_until;
     json_t *compared; /* the names of collections, as keys */
     json_t *causes, *lines;
-    json_t *lost; /* with parts: like dr_undo.lost, but of all up to the one at hand */
+    json_t *lost; /* with parts: like dr_undo.lost, but also of the part at hand */
 };
 
 static enum dr_code give_request(void *arg, const char **text_out, struct dr_err *err)
@@ -62,7 +62,7 @@ static void take_lines(void *arg, const struct dr_str *lines)
             dr_json_get_integer(line, "items") + dr_json_get_integer(p->causes, cause);
         dr_json_put(&p->causes, cause, json_integer(items));
         if (p->lost != NULL) {
-            dr_lost_add(p->lost, line);
+            dr_lost_add(p->lost, &p->rollback->op, line);
         }
         if (json_array_size(p->lines) < LINES_MAX) {
             dr_json_push(&p->lines, json_incref(line));
@@ -273,6 +273,8 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     p->rollback = &r;
     p->undo.op_id = child->id;
     p->undo.restore.fit = facts.fit;
+    json_decref(p->undo.lost);
+    p->undo.lost = json_copy(p->lost);
     dr_lost_aim(&p->undo, child->store_url);
     if (rc == DR_OK) {
         dr_layout_create(&p->env.layout);
@@ -295,18 +297,12 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
     DR_TRY(dr_child_ids(q, p->rollback->op.id, ids, err));
     p->undo.restore.parents = json_object();
     p->lost = json_array();
-    p->undo.lost = json_array();
     for (size_t i = json_array_size(ids); i-- > 0;) {
         struct dr_op child;
         const char *table;
         const json_t *is_absent;
         DR_TRY(dr_queue_op(q, json_integer_value(json_array_get(ids, i)), &child, err));
-        DR_TRY(dr_lost_add_part(q, &child, p->lost, err));
         DR_TRY(try_child(p, &child, err));
-        json_t *part = json_array_get(p->lost, json_array_size(p->lost) - 1);
-        if (dr_json_get_length(part, "lines") > 0) {
-            dr_json_push(&p->undo.lost, json_incref(part));
-        }
         json_object_foreach(p->undo.restore.parents, table, is_absent)
         {
             (void)json_object_set_new(p->undo.restore.parents, table, json_true());
@@ -322,7 +318,7 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
     *out = NULL;
     *place_out = DR_AT_DATA;
     DR_TRY(prepare(p, err));
-    if (r->choice == NULL && !r->op.has_children && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
+    if (r->choice == NULL && p->undo.restore.mode == DR_RESTORE_DRY_RUN) {
         DR_TRY(dr_lost_find(r->queue, &p->undo, err));
     }
     *place_out = DR_AT_STORE;

@@ -5,14 +5,9 @@
 #include "engine/queue/queue.h"
 #include "engine/undo/undo.h"
 
-/* Call before a part is rolled back again. Remembers if all of its items are back. Durable. */
-DR_MUST enum dr_code dr_lost_remember(struct dr_queue *q, const struct dr_op *part,
-                                      struct dr_err *err);
-/* Adds a part to a list such as dr_undo.lost, in the order of their rollback. Blocks. */
-DR_MUST enum dr_code dr_lost_add_part(struct dr_queue *q, const struct dr_op *part, json_t *lost,
-                                      struct dr_err *err);
-/* Adds a line of the last part's conflicts, if it is about deleted items. Pure. */
-void dr_lost_add(void *lost, const json_t *line);
+/* Adds a line of a part's conflicts to dr_undo.lost, if it is about deleted items. Parts must come
+ * in the order of their rollback. Pure. */
+void dr_lost_add(json_t *lost, const struct dr_op *part, const json_t *line);
 /* Sets u->restore.lost from u->lost, for a part in that store. Pure. */
 void dr_lost_aim(struct dr_undo *u, const char *store_url);
 /* Sets both from the lists of the parts that were rolled back before this one. Blocks. */

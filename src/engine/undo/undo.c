@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
+#include "base/json_build.h"
 #include "base/mem.h"
 #include "engine/operation/show.h"
 #include "engine/queue/documents.h"
@@ -94,6 +95,9 @@ static void add_line(struct dr_undo *u, uint64_t position, const char *table,
         dr_fate_name(dr_reject_fate(reject->cause)), "cause", dr_reject_cause_name(reject->cause),
         "items", (json_int_t)items, "round", (json_int_t)u->round, "step", (json_int_t)u->step_id,
         "batch", (json_int_t)position);
+    if (reject->differs != NULL) {
+        dr_json_put(&line, "differs", json_loads(reject->differs, 0, NULL));
+    }
     bool is_whole = line != NULL && (more == NULL || json_object_update_missing(line, more) == 0);
     DR_AUTO(free) char *text = is_whole ? dr_conflicts_line_text(&u->key, line) : NULL;
     u->has_failed |= text == NULL;

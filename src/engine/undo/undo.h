@@ -41,8 +41,8 @@ struct dr_undo {
     void *arg;
     struct dr_later *later; /* later.h; owned, and may be handed on to the next step */
     /* In the rollback of a part, or NULL: the deleted items that the parts before it have not put
-     * back, as [{"op", "store", "lines": [{"table", "key", "fate", "cause"}]}]. A line has no fate
-     * if the item came back in an earlier round, so that it has probably just been changed. */
+     * back, as [{"op", "store", "lines": [{"table", "key", "fate", "cause", "differs"}]}]. See
+     * lost.h. */
     json_t *lost;
     /* The items that might go to a stranger because of those, by the fate that they share. */
     struct dr_choice orphans[DR_FATE_MISFIT + 1];

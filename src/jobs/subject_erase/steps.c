@@ -190,7 +190,8 @@ static bool comes_after(const bool *follows, size_t count, size_t from, size_t t
 }
 
 /* Such as the address of an order. Deleting it first would clear references in rows that are about
- * to go, so that they would be archived without them. A person's own row goes last all the same. */
+ * to go, so that they would be archived without them. A person's own row goes last all the same,
+ * and so does one that leads through the site to more. */
 static bool is_mentioned_by(const struct subject_search *s, const struct subject_site *site,
                             const struct subject_site *other)
 {
@@ -204,7 +205,8 @@ static bool is_mentioned_by(const struct subject_search *s, const struct subject
         const struct subject_link *l = s->link[i];
         is_mentioned |= l->parent == site && l->table == other->table && l->is_mention;
     }
-    return is_mentioned && site->action == DR_SUBJECT_DELETE && !other->is_person;
+    return is_mentioned && site->action == DR_SUBJECT_DELETE && !other->is_person &&
+           other->index > 0 && !gives_values(s, site);
 }
 
 /* For each pair of sites, by their indexes: whether the first is erased after the second. A place

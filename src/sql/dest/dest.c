@@ -308,7 +308,8 @@ static enum dr_code take_outcome(struct change *c, uint64_t i, struct dr_err *er
     const struct dr_batch *batch = c->rows.batch;
     struct dr_reject reject = row->reject;
     if (row->outcome == DR_ROW_SAME && !c->entry.is_held[i] && c->rows.shape.key.count == 0) {
-        reject = (struct dr_reject){DR_REJECT_KEY_TAKEN, "{}", "an identical row has its key"};
+        reject =
+            (struct dr_reject){DR_REJECT_KEY_TAKEN, "{}", .reason = "an identical row has its key"};
     } else if (row->outcome != DR_ROW_REJECTED) {
         c->entry.is_held[i] = c->entry.is_held[i] || row->outcome == DR_ROW_RESTORED;
         return DR_OK;

@@ -178,11 +178,12 @@ static enum dr_code pass_reject(const struct dr_sql_batch *b, uint64_t i, struct
         return dr_batch_reject(b->batch, i, row->reject.cause, show_item_key(&b->batch->item[i]),
                                row->reject.reason, err);
     }
-    const struct dr_reject reject = {.cause = row->reject.cause,
-                                     .key = row->reject.key != NULL
-                                                ? dr_arena_strdup(a, row->reject.key)
-                                                : dr_sql_row_key(&b->shape, row->value, a),
-                                     .reason = dr_arena_strdup(a, row->reject.reason)};
+    const struct dr_reject reject = {
+        .cause = row->reject.cause,
+        .key = row->reject.key != NULL ? dr_arena_strdup(a, row->reject.key)
+                                       : dr_sql_row_key(&b->shape, row->value, a),
+        .reason = dr_arena_strdup(a, row->reject.reason),
+        .differs = row->reject.differs != NULL ? dr_arena_strdup(a, row->reject.differs) : NULL};
     b->batch->item[i].reject =
         reject.key == NULL ? NULL : dr_arena_memdup(a, &reject, sizeof reject);
     return b->batch->item[i].reject == NULL ? dr_fail_text(err) : DR_OK;

@@ -9,6 +9,7 @@
  * skipped where the server can only store what it was sent. */
 #include <string.h>
 
+#include "base/json_build.h"
 #include "sql/rows/rows_private.h"
 
 enum { RETRIES_MAX = 8 };
@@ -322,6 +323,22 @@ static const char *show_key(struct sql_run *r, const struct sql_item *item)
     return dr_sql_row_key(&shape, item->row->value, r->load->arena);
 }
 
+static const char *show_differences(const struct sql_run *r, const struct sql_item *item)
+{
+    const struct sql_target *t = item->target;
+    if (item->cause != DR_REJECT_KEY_TAKEN || item->differs == NULL) {
+        return NULL;
+    }
+    DR_AUTO(json) json_t *names = json_array();
+    for (uint32_t i = 0; i < t->pair_count; i++) {
+        if (!t->pair[i].from->is_rowid && (!t->pair[i].is_compared || item->differs[i])) {
+            dr_json_push(&names, json_string(t->pair[i].from->name));
+        }
+    }
+    DR_AUTO(free) char *text = names == NULL ? NULL : dr_json_text(names);
+    return text == NULL ? NULL : dr_arena_strdup(r->load->arena, text);
+}
+
 /* Triggers that could be off must not keep a row out. */
 static bool deserves_muted_try(const struct sql_run *r, const struct sql_item *item)
 {
@@ -367,7 +384,8 @@ static void give_results(struct sql_run *r, const struct sql_target *t, bool tri
             if (reason == NULL || strcmp(reason, item->reason) != 0) {
                 reason = dr_arena_strdup(r->load->arena, item->reason);
             }
-            row->reject = (struct dr_reject){item->cause, show_key(r, item), reason};
+            row->reject = (struct dr_reject){item->cause, show_key(r, item), reason,
+                                             show_differences(r, item)};
             (void)sql_rows_have(r, row->reject.key != NULL);
         }
     }

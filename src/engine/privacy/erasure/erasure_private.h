@@ -55,6 +55,10 @@ void erasure_named_add(json_t *named, const json_t *line);
 void erasure_named_add_lost(json_t *named, const json_t *part, const char *member,
                             const char *text);
 const json_t *erasure_named_find(json_t *named, struct erasure_item *item); /* or NULL */
+/* Whether the row that has the item's key is still found as the item was, by more than that key. It
+ * is then the person's, such as the item itself after an earlier rollback and a change. */
+bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_marks *m,
+                             const json_t *line);
 /* Adds to env->undo->orphans those of one step of a part. */
 DR_MUST enum dr_code erasure_find_orphans(const struct dr_step_env *env, const struct dr_op *part,
                                           const struct dr_archive_object *step, struct dr_err *err);

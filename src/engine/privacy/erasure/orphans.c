@@ -16,6 +16,9 @@
 
 static bool append_value(void *text, const char *value, size_t bytes)
 {
+    while (bytes > 0 && value[bytes - 1] == ' ') { /* a line has the padding of char(N) */
+        bytes--;
+    }
     dr_str_addf(text, "%.*s\n", (int)bytes, value);
     return true;
 }
@@ -147,6 +150,42 @@ static bool is_unique(const json_t *place, const char *path, const json_t *line,
     return is_alone ? dr_json_get_flag(unique, path) : json_object_get(unique, path) != NULL;
 }
 
+static bool differs_at(const json_t *line, const char *path)
+{
+    const json_t *names = json_object_get(line, "differs");
+    bool differs = names == NULL;
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const size_t bytes = name != NULL ? strlen(name) : 0;
+        differs |= name == NULL ||
+                   (strncasecmp(name, path, bytes) == 0 && strchr(".[", path[bytes]) != NULL);
+    }
+    return differs;
+}
+
+bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_marks *m,
+                             const json_t *line)
+{
+    bool is_found_again = false;
+    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+        const json_t *place = json_array_get(m->nearby, i);
+        bool finds =
+            erasure_place_does(place, "delete") && erasure_place_has_table(place, item->row->table);
+        json_t *match = finds ? json_object_get(place, "match") : NULL;
+        const char *path = NULL;
+        json_t *ignored = NULL;
+        json_object_foreach(match, path, ignored)
+        {
+            if (differs_at(line, path)) {
+                return false;
+            }
+            finds = finds && !is_key(place, path, line, false) && erasure_item_has(item, path);
+        }
+        is_found_again |= finds;
+    }
+    return is_found_again;
+}
+
 struct gift {
     struct erasure_item *item;
     const struct erasure_marks *marks;
@@ -225,7 +264,8 @@ static enum dr_code mark_rows(struct erasure_marks *m, struct dr_rows *rows, jso
     while (row != NULL) {
         struct erasure_item item = {.row = row};
         const json_t *line = erasure_named_find(named, &item);
-        if (line != NULL || is_orphan(&item, m)) { /* whose line has no key */
+        if ((line != NULL && !erasure_is_only_changed(&item, m, line)) ||
+            is_orphan(&item, m)) { /* whose line has no key */
             add_gifts(m, &item, line);
         }
         DR_TRY(erasure_item_fini(&item, err));

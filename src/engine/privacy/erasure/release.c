@@ -48,9 +48,9 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
             const bool fits =
                 holds_people(record, place) && erasure_item_fits(&item, record, place);
             const json_t *line = fits ? erasure_named_find(conflicts, &item) : NULL;
-            const bool is_only_changed = wants_stranded && json_object_get(line, "fate") == NULL &&
-                                         dr_json_get_flag(place, "key_is_final");
-            const bool is_back = fits && (line == NULL || is_only_changed);
+            const bool is_back =
+                fits &&
+                (line == NULL || (wants_stranded && erasure_is_only_changed(&item, record, line)));
             if (wants_stranded ? fits && !is_back && erasure_place_does(place, "delete")
                                : is_back) {
                 erasure_trace_fit(back, &item);

@@ -39,7 +39,8 @@ void family_made_look(struct family_restorer *x, const struct family_sections *a
 static void list_changed(struct family_restorer *x, const struct family_section *s, size_t i,
                          const char *reason)
 {
-    x->list(x->arg, s, &(struct dr_reject){DR_REJECT_TRIGGERED, s->before[i].reject.key, reason},
+    x->list(x->arg, s,
+            &(struct dr_reject){DR_REJECT_TRIGGERED, s->before[i].reject.key, .reason = reason},
             NULL);
     x->undone--;
     s->row[i].outcome = DR_ROW_SAME;

@@ -155,19 +155,21 @@ static struct dr_reject explain(const struct undoing *u, uint64_t updated)
 {
     if (!family_is_refusal(u->db)) {
         return updated > 0
-                   ? (struct dr_reject){DR_REJECT_ALTERED, NULL,
-                                        "its reference would not be read back equal"}
-                   : (struct dr_reject){DR_REJECT_KEY_TAKEN, NULL,
-                                        "it has changed or gone since its reference was reset"};
+                   ? (struct dr_reject){DR_REJECT_ALTERED,
+                                        .reason = "its reference would not be read back equal"}
+                   : (struct dr_reject){DR_REJECT_KEY_TAKEN,
+                                        .reason =
+                                            "it has changed or gone since its reference was reset"};
     }
     enum dr_refusal_kind kind = dr_sqldb_refusal(u->db->server).kind;
     (void)family_result(u->db, NULL);
     if (kind == DR_REFUSAL_UNIQUE) {
-        return (struct dr_reject){DR_REJECT_UNIQUE_TAKEN, NULL, "another row has its reference"};
+        return (struct dr_reject){DR_REJECT_UNIQUE_TAKEN,
+                                  .reason = "another row has its reference"};
     }
     return kind == DR_REFUSAL_PARENT
-               ? (struct dr_reject){DR_REJECT_PARENT_MISFIT, NULL, "its parent is missing"}
-               : (struct dr_reject){DR_REJECT_REFUSED, NULL, "the table refuses its reference"};
+               ? (struct dr_reject){DR_REJECT_PARENT_MISFIT, .reason = "its parent is missing"}
+               : (struct dr_reject){DR_REJECT_REFUSED, .reason = "the table refuses its reference"};
 }
 
 /* Whether the UPDATE was refused only for a parent that the dry run has left out, because it waits
@@ -314,7 +316,7 @@ static struct dr_reject compare(const struct undoing *u, bool *has_work_out)
     bool has_key = s->identity.columns.count > 0;
     if (u->place.table == NULL) {
         differ(u, (struct dr_difference){.kind = DR_TABLE_MISSING});
-        return (struct dr_reject){DR_REJECT_TABLE_MISSING, NULL, "its table is missing"};
+        return (struct dr_reject){DR_REJECT_TABLE_MISSING, .reason = "its table is missing"};
     }
     for (uint32_t k = 0; k < s->shape.column_count; k++) {
         const struct dr_sql_column *c = &s->shape.column[k];
