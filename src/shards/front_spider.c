@@ -6,6 +6,7 @@
 #include "base/words.h"
 #include "shards/front_private.h"
 
+#include <text/shards/sql/mariadb_counting.sql.h>
 #include <text/shards/sql/mariadb_generated.sql.h>
 
 #define OWN_COUNTER "auto_increment_mode \"1\""
@@ -343,6 +344,23 @@ static void point(struct admin_script *x, struct admin_layout layout)
         dr_sql_fail(&x->sql, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
                     x->id->name);
     }
+}
+
+/* Only an INSERT starts the counter. Spider refuses this one before it reaches a shard, and takes
+ * the number back. A trigger of the user's would see the row, so such a table is left alone. */
+enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_shard_id *id,
+                                    struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    const json_t *found = admin_query(&x, admin_fill(&x, mariadb_counting_sql));
+    if (json_array_size(found) > 0 && admin_is_stamped(&x) && dr_sql_begin(&x.sql) == DR_OK) {
+        exec_if_allowed(&x,
+                        admin_fill(&x, "SET STATEMENT spider_read_only_mode = 1, sql_mode = '', "
+                                       "check_constraint_checks = 0, lock_wait_timeout = 1 "
+                                       "FOR INSERT INTO \"{shard}\" () VALUES ()"));
+        dr_sql_rollback(&x.sql);
+    }
+    return admin_end(&x);
 }
 
 const struct admin_front admin_front_spider = {

@@ -11,7 +11,7 @@ from table_apps import admin_url, start_gateway
 from table_lib import HERE
 from table_live import ask
 from table_moves import layout
-from table_steps import YES
+from table_steps import YES, kill_at
 from frozen import is_frozen  # table_lib has put its folder on the path
 from harness import REFUSED, ROLLED_BACK, UNHEALTHY, must
 
@@ -79,6 +79,41 @@ def a_front_is_looked_after(case):
         for step in (an_update_runs_once, a_lost_front_is_rebuilt, a_numbering_front_is_replaced,
                      a_password_is_changed):
             step(case, gateway)
+
+
+def a_front_counts_before_shards_change(case):
+    """Until its counter has started, Spider asks the other shards for their status in every UPDATE, which then fails if
+    drover is changing a trigger of one."""
+    def questions():
+        return sum(int(ask(server, "drover", "SHOW GLOBAL STATUS LIKE 'Com_show_table_status'")[0][1])
+                   for server in {node.server for node in case.nodes.all})
+
+    def check(rows):
+        before = questions()
+        for _ in range(30):
+            ask(gateway, "f1", "UPDATE users SET n = n + 1 WHERE id = 1")
+        must(questions() - before < 15, "the front asks for the status of shards in every UPDATE")
+        ask(gateway, "f1", INSERT_EIGHT)
+        found = ask(gateway, "f1", "SELECT count(*), max(id) FROM users")
+        must(found == [(str(rows), str(rows))], f"a row was added, or a number used up: {found}")
+
+    with contextlib.ExitStack() as stack:
+        gateway = start_fronts(case, stack)
+        create = case.create_args(2, 1, (1,), *front(gateway, "f1"))
+        create[create.index("--columns") + 1] = NUMBERED[case.kind]
+        case.drover.must(*create)
+        ask(gateway, "f1", INSERT_EIGHT)
+        gateway.crash()
+        gateway.again()
+        op = kill_at(case, "fleet.capture.done", *case.rebalance_args(add=(2,)))
+        check(16)
+        kill_at(case, "fleet.cutover.held", "run", op, *YES)
+        check(24)
+        case.drover.must("run", op, *YES)
+        ask(gateway, "f1", "CREATE TABLE seen (id BIGINT) ENGINE = MyISAM")
+        ask(gateway, "f1", "CREATE TRIGGER see BEFORE INSERT ON users FOR EACH ROW INSERT INTO seen VALUES (NEW.id)")
+        case.drover.must(*case.rebalance_args(remove=(2,)))
+        must(ask(gateway, "f1", "SELECT id FROM seen") == [], "a trigger has seen a row that nobody inserted")
 
 
 def a_new_front_gets_the_grants(case, gateway):

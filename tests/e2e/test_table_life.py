@@ -435,7 +435,7 @@ CASES = [(what.__name__, what, kinds) for what, kinds in (
     (node_down_outlasts_a_rollback, ANY), (a_second_primary_loses_nothing, ("mariadb",)),
     (the_last_rows_are_kept, ANY), (a_dead_node_is_asked_once, ("postgres",)), (live_with_fronts, SERVERS),
     (fronts.a_front_is_looked_after, SERVERS), (fronts.a_front_stays_usable, SERVERS),
-    (answers.a_front_answers_rightly, SERVERS),
+    (fronts.a_front_counts_before_shards_change, ("mariadb",)), (answers.a_front_answers_rightly, SERVERS),
     (fronts.a_primary_loses_power, SERVERS if IS_LONG else ()))]
 CASES += [(f"a_move_ends_without a {role} node: {ending} at {point}",
            lambda case, args=(role, point, ending): a_move_ends_without(case, *args), ANY)

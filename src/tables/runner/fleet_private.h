@@ -82,6 +82,9 @@ enum dr_code fleet_fronts_lock(struct fleet *f, const struct dr_shard_id *id, dr
 enum dr_code fleet_fronts_follow(struct fleet *f, const struct dr_table_command *c,
                                  struct dr_err *err);
 void fleet_fronts_unlock(struct fleet *f);
+/* dr_front_start_counter, before triggers are changed on shards in use. A failure is passed over,
+ * since the work can go on without it. */
+void fleet_fronts_start_counter(struct fleet *f, const struct dr_shard_id *id);
 /* Checks that every front can connect to this node. DR_BUSY if one cannot. */
 enum dr_code fleet_fronts_reach(struct fleet *f, const json_t *record, const struct dr_shard_id *id,
                                 const char *node, struct dr_err *err);

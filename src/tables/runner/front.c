@@ -148,6 +148,33 @@ void fleet_fronts_unlock(struct fleet *f)
     f->locked.count = 0;
 }
 
+/* The front would ask every node, and wait for one that is down. */
+void fleet_fronts_start_counter(struct fleet *f, const struct dr_shard_id *id)
+{
+    DR_AUTO(json) json_t *record = NULL;
+    if (fleet_read_record(f, id->table, &record, NULL) != DR_OK) {
+        return;
+    }
+    const json_t *nodes = json_object_get(record, "nodes");
+    const char *front = NULL;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        if (dr_json_get_flag(node, "down") && !dr_json_get_flag(node, "front")) {
+            return;
+        }
+        const char *engine = dr_table_engine_of(dr_json_get_string(node, "url"));
+        if (is_front_in_use(node) && engine != NULL && strcmp(engine, "mysql") == 0) {
+            front = dr_json_get_string(node, "name"); /* a table with a counter has only one */
+        }
+    }
+    struct dr_shard_id table = *id;
+    struct dr_store *s = NULL;
+    table.name = id->table;
+    if (front != NULL && fleet_open_node(f, id->table, front, &s, NULL) == DR_OK) {
+        (void)fleet_note(f, front, dr_front_start_counter(s, &table, NULL));
+    }
+}
+
 enum dr_code fleet_fronts_follow(struct fleet *f, const struct dr_table_command *c,
                                  struct dr_err *err)
 {
@@ -156,6 +183,9 @@ enum dr_code fleet_fronts_follow(struct fleet *f, const struct dr_table_command 
         rc = act(f, &c->shard, f->locked.name[i - 1], POINT, 0, err);
     }
     fleet_fronts_unlock(f);
+    if (rc == DR_OK) {
+        fleet_fronts_start_counter(f, &c->shard);
+    }
     return rc;
 }
 

@@ -188,12 +188,22 @@ enum dr_code fleet_check_place(const struct dr_table_command *c, const char *nod
                    node);
 }
 
+static bool changes_triggers(enum dr_table_verb verb)
+{
+    return verb == DR_TC_CAPTURE || verb == DR_TC_UNCAPTURE || verb == DR_TC_CUTOVER ||
+           verb == DR_TC_CUTBACK || verb == DR_TC_SWITCH || verb == DR_TC_SWITCH_BACK ||
+           verb == DR_TC_RETIRE;
+}
+
 static enum dr_code run(struct fleet *f, const char *node, const struct dr_table_command *c,
                         struct dr_err *err)
 {
     DR_TRY(fleet_check_place(c, node, err));
     if (fleet_meets_down(f, c, node)) {
         return fleet_run_without_down(f, c, node, err);
+    }
+    if (changes_triggers(c->verb)) {
+        fleet_fronts_start_counter(f, &c->shard);
     }
     switch (c->verb) {
     case DR_TC_FRONT:
