@@ -110,6 +110,12 @@ def a_front_counts_before_shards_change(case):
         kill_at(case, "fleet.cutover.held", "run", op, *YES)
         check(24)
         case.drover.must("run", op, *YES)
+        first = case.drover.table("users")["shards"][0]
+        holder = next(node for node in case.nodes.all if node.name == first["holders"][0])
+        ask(holder.server, holder.database, f"ALTER TABLE {first['table']} AUTO_INCREMENT = 500")
+        case.drover.must("table", "node-up", "f1", *YES)
+        ask(gateway, "f1", INSERT_EIGHT)
+        must(ask(gateway, "f1", "SELECT max(id) FROM users") == [("507",)], "node-up did not renew the counter")
         ask(gateway, "f1", "CREATE TABLE seen (id BIGINT) ENGINE = MyISAM")
         ask(gateway, "f1", "CREATE TRIGGER see BEFORE INSERT ON users FOR EACH ROW INSERT INTO seen VALUES (NEW.id)")
         case.drover.must(*case.rebalance_args(remove=(2,)))

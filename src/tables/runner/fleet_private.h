@@ -43,7 +43,8 @@ struct fleet {
     uint64_t clock;
     struct dr_table_names locked; /* fronts; the names are those of `locked_record` */
     json_t *locked_record;
-    bool is_lending; /* the open stores are in use further up, so none is closed */
+    dr_mono_ms counter_rests_until; /* see fleet_fronts_start_counter */
+    bool is_lending;                /* the open stores are in use further up, so none is closed */
     uint32_t node_count;
     struct fleet_node node[FLEET_NODES_OPEN_MAX];
     struct fleet_table seen; /* one: the commands of an operation are about one table */

@@ -11,9 +11,23 @@ enum action { MAKE, DROP, LOCK, POINT, CHECK_ROWS };
 /* Statements that try to connect to a dead primary keep the front busy until they time out. */
 enum { UPDATE_WAIT_MS = 20000 };
 
+/* The work need not wait for the counter, so a server that hangs gets a twentieth of its time. */
+enum { COUNTER_REST_FACTOR = 20 };
+
 static bool is_front_in_use(const json_t *node)
 {
     return dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down");
+}
+
+static const json_t *first_front(const json_t *record)
+{
+    const json_t *nodes = json_object_get(record, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (is_front_in_use(json_array_get(nodes, i))) {
+            return json_array_get(nodes, i);
+        }
+    }
+    return NULL;
 }
 
 static bool is_new(const json_t *record, const json_t *node)
@@ -148,30 +162,35 @@ void fleet_fronts_unlock(struct fleet *f)
     f->locked.count = 0;
 }
 
-/* The front would ask every node, and wait for one that is down. */
+/* A table with a counter has one front. NULL if that would wait for a node that is down. */
+static const char *counting_front(const json_t *record)
+{
+    const json_t *front = first_front(record);
+    const char *engine = dr_table_engine_of(dr_json_get_string(front, "url"));
+    bool is_ready = engine != NULL && strcmp(engine, "mysql") == 0;
+    for (size_t i = 0; is_ready && i < dr_json_get_length(record, "shards"); i++) {
+        is_ready = !dr_record_is_down(record, first_holder(record, i));
+    }
+    return is_ready ? dr_json_get_string(front, "name") : NULL;
+}
+
 void fleet_fronts_start_counter(struct fleet *f, const struct dr_shard_id *id)
 {
     DR_AUTO(json) json_t *record = NULL;
-    if (fleet_read_record(f, id->table, &record, NULL) != DR_OK) {
+    const dr_mono_ms began = dr_mono_now();
+    if (began < f->counter_rests_until || fleet_read_record(f, id->table, &record, NULL) != DR_OK) {
         return;
     }
-    const json_t *nodes = json_object_get(record, "nodes");
-    const char *front = NULL;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        if (dr_json_get_flag(node, "down") && !dr_json_get_flag(node, "front")) {
-            return;
-        }
-        const char *engine = dr_table_engine_of(dr_json_get_string(node, "url"));
-        if (is_front_in_use(node) && engine != NULL && strcmp(engine, "mysql") == 0) {
-            front = dr_json_get_string(node, "name"); /* a table with a counter has only one */
-        }
-    }
+    const char *front = counting_front(record);
     struct dr_shard_id table = *id;
     struct dr_store *s = NULL;
     table.name = id->table;
     if (front != NULL && fleet_open_node(f, id->table, front, &s, NULL) == DR_OK) {
         (void)fleet_note(f, front, dr_front_start_counter(s, &table, NULL));
+    }
+    const dr_mono_ms took = dr_mono_now() - began;
+    if (took >= (dr_mono_ms)DR_FRONT_COUNTER_WAIT_S * 1000) { /* a server hangs */
+        f->counter_rests_until = began + COUNTER_REST_FACTOR * took;
     }
 }
 
@@ -257,14 +276,10 @@ static enum dr_code match_model(struct fleet *f, const struct dr_shard_id *id, c
 enum dr_code fleet_fronts_accept(struct fleet *f, const json_t *record,
                                  const struct dr_shard_id *id, const char *node, struct dr_err *err)
 {
-    const json_t *nodes = json_object_get(record, "nodes");
     const json_t *holders = json_object_get(dr_record_shard(record, id->name), "holders");
     const char *holder =
         holders == NULL ? first_holder(record, 0) : json_string_value(json_array_get(holders, 0));
-    const json_t *front = NULL;
-    for (size_t i = 0; front == NULL && i < json_array_size(nodes); i++) {
-        front = is_front_in_use(json_array_get(nodes, i)) ? json_array_get(nodes, i) : NULL;
-    }
+    const json_t *front = first_front(record);
     if (front == NULL) {
         return DR_OK;
     }
