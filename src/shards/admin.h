@@ -103,8 +103,7 @@ void dr_front_unlock(struct dr_store *s);
 enum { DR_FRONT_COUNTER_WAIT_S = 3 }; /* for a lock, and for each node */
 /* Has a Spider front read its next number from the shards now, as its first INSERT would. Until
  * then, it asks for that inside the application's transactions, and fails them when it meets a
- * shard whose triggers are being changed. Does nothing to any other table. Spider's
- * refusal of the INSERT comes back as a failure too, so the code only tells of the connection. */
+ * shard whose triggers are being changed. Does nothing to any other table. */
 DR_MUST enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_shard_id *id,
                                             struct dr_err *err);
 

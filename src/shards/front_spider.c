@@ -346,24 +346,16 @@ static void point(struct admin_script *x, struct admin_layout layout)
     }
 }
 
-/* Only an INSERT starts the counter. Spider refuses this one before it reaches a shard, and takes
- * the number back. A trigger of the user's would see the row, so such a table is left alone. */
 enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_shard_id *id,
                                     struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    const char *briefly =
-        dr_sql_format(&x.sql,
-                      "SET STATEMENT lock_wait_timeout = %d, spider_connect_timeout = %d, "
-                      "spider_net_read_timeout = %d",
-                      DR_FRONT_COUNTER_WAIT_S, DR_FRONT_COUNTER_WAIT_S, DR_FRONT_COUNTER_WAIT_S);
-    const json_t *found =
-        admin_list(&x, "%s FOR %s", briefly, admin_fill(&x, mariadb_counting_sql));
-    if (json_array_size(found) > 0 && dr_sql_begin(&x.sql) == DR_OK) {
+    if (dr_sql_begin(&x.sql) == DR_OK) {
         dr_sql_exec(&x.sql,
-                    "%s, spider_read_only_mode = 1, sql_mode = '', check_constraint_checks = 0 "
-                    "FOR INSERT INTO \"%s\" () VALUES ()",
-                    briefly, id->name);
+                    "SET STATEMENT lock_wait_timeout = %d, spider_connect_timeout = %d, "
+                    "spider_net_read_timeout = %d FOR %s",
+                    DR_FRONT_COUNTER_WAIT_S, DR_FRONT_COUNTER_WAIT_S, DR_FRONT_COUNTER_WAIT_S,
+                    admin_fill(&x, mariadb_counting_sql));
         dr_sql_rollback(&x.sql);
     }
     return admin_end(&x);

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of test_table_life.py about looking after fronts."""
+import concurrent.futures
 import contextlib
 import os
 import re
@@ -88,10 +89,17 @@ def a_front_counts_before_shards_change(case):
         return sum(int(ask(server, "drover", "SHOW GLOBAL STATUS LIKE 'Com_show_table_status'")[0][1])
                    for server in {node.server for node in case.nodes.all})
 
+    def update():
+        ask(gateway, "f1", "UPDATE users SET n = n + 1 WHERE id = 1")
+
+    def update_during(run):
+        while not run.done():
+            update()
+
     def check(rows):
         before = questions()
         for _ in range(30):
-            ask(gateway, "f1", "UPDATE users SET n = n + 1 WHERE id = 1")
+            update()
         must(questions() - before < 15, "the front asks for the status of shards in every UPDATE")
         ask(gateway, "f1", INSERT_EIGHT)
         found = ask(gateway, "f1", "SELECT count(*), max(id) FROM users")
@@ -107,7 +115,10 @@ def a_front_counts_before_shards_change(case):
         gateway.again()
         op = kill_at(case, "fleet.capture.done", *case.rebalance_args(add=(2,)))
         check(16)
-        kill_at(case, "fleet.cutover.held", "run", op, *YES)
+        with concurrent.futures.ThreadPoolExecutor() as pool:  # UPDATEs that waited for the switch meet its INSERT
+            run = pool.submit(kill_at, case, "fleet.cutover.held", "run", op, *YES)
+            for job in [pool.submit(update_during, run) for _ in range(3)] + [run]:
+                job.result()
         check(24)
         case.drover.must("run", op, *YES)
         first = case.drover.table("users")["shards"][0]
