@@ -253,17 +253,24 @@ def at_points(bench, kind, in_run, in_rollback):
     return kills
 
 
+def is_killed_after(trial, args, seconds):
+    """Waits no longer than the command runs, since `seconds` may stem from a time when the machine was busy."""
+    process = trial.start(args)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        process.wait(seconds)
+    is_running = process.poll() is None
+    process.kill()
+    trial.finish(process)
+    return is_running
+
+
 def at_random(bench, rng, took):
     kind = rng.choice(bench.kinds)
     irreversible = rng.random() < 0.15
     trial = bench.trial(kind, irreversible)
     kills = 0
     for _ in range(rng.randint(1, 3)):
-        process = trial.start(trial.run_args())
-        time.sleep(rng.uniform(0, took[kind][0]))
-        kills += process.poll() is None
-        process.kill()
-        trial.finish(process)
+        kills += is_killed_after(trial, trial.run_args(), rng.uniform(0, took[kind][0]))
     # Some are rolled back from the middle, where they died.
     if irreversible or rng.random() < 0.7 or trial.run_args()[1] != "1":
         trial.go_on(trial.run_args, (0,))
@@ -271,11 +278,7 @@ def at_random(bench, rng, took):
     if irreversible:
         return kills
     for _ in range(rng.randint(0, 2)):
-        process = trial.start(trial.rollback_args())
-        time.sleep(rng.uniform(0, took[kind][1]))
-        kills += process.poll() is None
-        process.kill()
-        trial.finish(process)
+        kills += is_killed_after(trial, trial.rollback_args(), rng.uniform(0, took[kind][1]))
     trial.go_on(trial.rollback_args, (0, 10))
     trial.check_back()
     return kills
