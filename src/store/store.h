@@ -244,6 +244,7 @@ struct dr_batch {
     bool is_end;      /* nothing of the range lies behind this batch */
     bool is_layered;  /* erasing items uncovers others for the next pass, as in a tree */
     bool may_read_on; /* the next batch may be read or taken before this one is erased */
+    bool is_sparse;   /* another index found its items, so any number of others may lie between */
     struct dr_cursor after; /* where the next scan goes on */
     uint64_t read_mark;     /* adapter's own: state of the node when this was read */
     double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */

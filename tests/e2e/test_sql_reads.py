@@ -77,14 +77,16 @@ def a_small_purge_needs_no_statistics(db):
 @case("mariadb", long=INNODB)
 def a_walk_along_the_key_does_not_read_the_rows_that_stay(db):
     """A few old rows lie far behind the others. The plan may read the table to look for oversize values."""
-    for note, passes in ("varchar(9)", 0), ("longtext", 1):
+    for key, note, batch, passes in (("int", "varchar(9)", "1500", 0), ("int", "varchar(9)", "12600", 0),
+                                     ("char(8)", "varchar(9)", "1500", 0), ("int", "longtext", "1500", 1)):
         reads = []
         for rows in 30000, 90000:
-            create(db, "walked", f"id int PRIMARY KEY, at int, note {note}",
-                   f"n, CASE WHEN n IN (27000, {rows}) THEN 7 ELSE n END, 'x'", rows, "at")
-            reads.append(reads_of_purge(db, "walked", "--where", "at <= 25000", "--where-timezone", "UTC"))
+            create(db, "walked", f"id {key} PRIMARY KEY, at int, note {note}",
+                   f"100000 + n, CASE WHEN n IN (27000, {rows}) THEN 7 ELSE n END, 'x'", rows, "at")
+            reads.append(reads_of_purge(db, "walked", "--where", "at <= 25000", "--where-timezone", "UTC",
+                                        "--batch-min", batch, "--batch-max", batch))
             same(db.number("SELECT count(*) FROM walked"), rows - 25002)
-        must(round((reads[1] - reads[0]) / 60000) <= passes, (note, reads))
+        must(round((reads[1] - reads[0]) / 60000) <= passes, (key, note, batch, reads))
 
 
 @case("mariadb", long=INNODB)

@@ -113,11 +113,12 @@ static bool is_span(const struct sql_store_change *c)
         is_plain = dr_value_compare(&c->key[k], &c->key[(count - 1) * t->key_count + k]) == 0;
     }
     /* A DELETE reads the other rows in the range too. MySQL's would wait for them, and deadlock
-     * with their writer. */
+     * with their writer. Only PostgreSQL's would take the index that found a sparse batch. */
     const bool is_integer = is_plain && t->key_count == 1 && c->key[0].type == DR_V_INT;
     const uint64_t width = is_integer ? (uint64_t)c->key[count - 1].i - (uint64_t)c->key[0].i : 0;
-    is_plain = is_plain && (c->store->info->is_mysql ? is_integer && width == count - 1
-                                                     : width / count < SPAN_KEYS_PER_ROW);
+    const bool allows_gaps = c->store->is_pg || (!c->store->info->is_mysql && !c->batch->is_sparse);
+    is_plain = is_plain &&
+               (allows_gaps ? width / count < SPAN_KEYS_PER_ROW : is_integer && width == count - 1);
     /* MySQL cannot delete from a table that the condition reads. */
     return is_plain && (c->store->is_pg || !sql_store_has_subquery(&c->walk));
 }

@@ -677,6 +677,7 @@ static enum dr_code scan_once(struct scan *c, const struct dr_cursor *from, stru
     }
     c->walk.table->was_walked = b->is_end;
     b->is_layered = c->walk.is_tree;
+    b->is_sparse = c->walk.is_listed;
     b->may_read_on = c->walk.table->key_count > 0;
     if (c->batch->count > 0 && c->budget->with_values) {
         c->walk.table->row_bytes = c->batch->bytes / c->batch->count + 1;
