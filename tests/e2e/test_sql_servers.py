@@ -6,6 +6,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -95,6 +96,63 @@ def the_application_wins_a_row_that_it_reached_by_another_index(db):
             send("UPDATE live SET old = 0 WHERE name = 150;")
         assert purge.wait(120) == 0
     assert db.rows("live", "id <= 300", "id") == ["150"]
+
+
+def narrow_login(db, tables):
+    """The URL of a login with the rights that the manual names. Without UPDATE it cannot lock rows."""
+    if db.number("SELECT count(*) FROM pg_roles WHERE rolname = 'narrow'") == 0:
+        db.admin(f"CREATE ROLE narrow LOGIN PASSWORD '{db.password}';")
+    db.sql(f"GRANT SELECT, INSERT, DELETE ON {tables} TO narrow;")
+    return db.url.replace("//drover:", "//narrow:")
+
+
+@case("postgres")
+def a_login_without_update_purges_every_kind_of_batch(db):
+    db.fill("lone", "id int PRIMARY KEY", "n")
+    db.fill("lone_child", "up int REFERENCES lone ON DELETE CASCADE", "7", 1)
+    db.fill("keyless", "id int", "n % 300")
+    db.fill("single", "id int PRIMARY KEY", "n")
+    url = narrow_login(db, "lone, lone_child, keyless, single")
+    for table, where, left, options in (("single", "id = 1", 599, ()), ("lone", "id <= 250", 351, ()),
+                                        ("keyless", "id < 100", 400, ("--allow-no-key",))):
+        whole = db.rows(table)
+        assert db.plan(table, where, *options, url=url)["rehearsed_rows"] > 0
+        db.purge(table, where, *options, url=url)
+        assert len(db.rows(table)) == left
+        db.drover("rollback", "1", "--yes")
+        assert db.rows(table) == whole
+    with db.transaction("SELECT id FROM single WHERE id = 150 FOR UPDATE"):
+        with running(DROVER, "--data", db.data, *db.job("single", "id <= 300", url)):
+            until(lambda: db.rows("single", "id <= 300") == ["150"])
+    db.sql("CREATE FUNCTION kept() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';"
+           "CREATE TRIGGER kept BEFORE DELETE ON single FOR EACH ROW EXECUTE FUNCTION kept();")
+    assert "UPDATE on any one" in db.purge("single", "id = 150", "--allow-triggers", url=url, code=None)
+    db.sql("GRANT UPDATE (id) ON single TO narrow;")
+    db.purge("single", "id = 150", "--allow-triggers", url=url)
+    assert db.rows("single", "id <= 300") == []
+
+
+@case("postgres")
+def a_login_without_update_loses_no_write_between_comparing_and_deleting(db):
+    for n, (rule, write, stays) in enumerate((("", "UPDATE {} SET old = false WHERE id = 5", ["5"]),
+                                              ("", "UPDATE {} SET note = 'new' WHERE id = 5", []),
+                                              ("", "DELETE FROM {} WHERE id = 5", []),
+                                              ("", "INSERT INTO {}_child VALUES (5)", ["5"]),
+                                              ("ON DELETE CASCADE", "INSERT INTO {}_child VALUES (5)", ["5"]),
+                                              ("ON DELETE SET NULL", "INSERT INTO {}_child VALUES (5)", ["5"]))):
+        table = f"raced{n}"
+        db.fill(table, "id int PRIMARY KEY, old bool, note text", "n, n <= 20, ''", 30)
+        db.fill(f"{table}_child", f"up int REFERENCES {table} {rule}", "30", 1)
+        job = db.job(table, "old", narrow_login(db, f"{table}, {table}_child"))
+        with running(DROVER, "--data", db.data, *job, fault="store.sql.erase.looked=stop") as purge:
+            assert os.WIFSTOPPED(os.waitpid(purge.pid, os.WUNTRACED)[1])
+            db.sql(write.format(table) + ";")
+            whole, children = db.rows(table), db.rows(f"{table}_child")
+            purge.send_signal(signal.SIGCONT)
+            assert purge.wait(120) == 0, write
+        assert (db.rows(table, "id <= 20", "id"), db.rows(f"{table}_child")) == (stays, children), write
+        db.drover("rollback", "1", "--yes")
+        assert db.rows(table) == whole, write
 
 
 @case("mariadb", "postgres", long=SERVERS)

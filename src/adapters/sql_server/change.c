@@ -128,8 +128,12 @@ void sql_store_change_fini(struct sql_store_change *c)
 /* ---- looking ---- */
 
 /* Rows that others have locked are skipped; the next pass finds them again. */
-const char *sql_store_lock_words(const struct sql_store *s)
+const char *sql_store_lock_words(const struct sql_store_change *c)
 {
+    const struct sql_store *s = c->store;
+    if (c->is_in_snapshot) {
+        return "";
+    }
     bool can_skip = s->is_pg            ? s->info->version >= 90500
                     : s->info->is_mysql ? s->info->version >= 80001
                                         : s->info->version >= 100600;
@@ -274,8 +278,8 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     }
     dr_str_add(&q.text, " ORDER BY ");
     sql_store_add_key_columns(&q, c->table);
-    DR_TRY(dr_sql_each(&q, sql_store_take_look, c, "%s",
-                       is_locking ? sql_store_lock_words(c->store) : ""));
+    DR_TRY(
+        dr_sql_each(&q, sql_store_take_look, c, "%s", is_locking ? sql_store_lock_words(c) : ""));
     uint64_t rest = pick_absent(c, pick, count, left);
     if (rest > 0 && is_locking) {
         c->strangers = 0;

@@ -185,7 +185,7 @@ static enum dr_code lock_span(struct sql_store_change *c, struct dr_err *err)
     add_span(c, &q, &is_first);
     sql_store_add_order(&q, &c->walk, false);
     return dr_sql_each(&q, sql_store_take_look, c, " LIMIT %" PRIu64 "%s", c->batch->count + 1,
-                       sql_store_lock_words(c->store));
+                       sql_store_lock_words(c));
 }
 
 /* If *is_done_out is false, the count was wrong and the caller must roll back. */
@@ -218,7 +218,7 @@ enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, stru
     return s->is_pg ? dr_sqldb_exec(s->db, sql, NULL, 0, NULL, err) : DR_OK;
 }
 
-/* A login that cannot lock rows has only the DELETE, so that is always tried, and waits longer. */
+/* On PostgreSQL, FOR UPDATE takes the right to update. */
 static enum dr_code ask_locking(const struct sql_store_change *c, struct dr_err *err)
 {
     struct sql_store_table *t = c->table;
@@ -231,6 +231,30 @@ static enum dr_code ask_locking(const struct sql_store_change *c, struct dr_err 
         !q.is_pg || dr_sql_number(&q, "SELECT has_any_column_privilege(?::text, 'UPDATE')") != 0;
     t->is_locking_known = dr_sql_ok(&q);
     return q.rc;
+}
+
+/* Triggers would see old data in a snapshot. */
+static bool may_use_snapshot(const struct sql_store_table *t)
+{
+    return !t->may_lock && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+}
+
+enum dr_code sql_store_replace_locks(struct sql_store_change *c, struct dr_err *err)
+{
+    const struct sql_store_table *t = c->table;
+    c->is_in_snapshot = may_use_snapshot(t);
+    if (!c->is_in_snapshot) {
+        return t->may_lock ? DR_OK
+                           : dr_fail(err, DR_DENIED,
+                                     "%s has DELETE triggers, so its rows are locked first; grant "
+                                     "this login UPDATE on any one of its columns",
+                                     t->shown);
+    }
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    dr_sql_exec(&q, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
+    /* Before the snapshot is taken, or that could show an old definition. */
+    DR_TRY(dr_sql_exec(&q, "LOCK TABLE %s IN ROW EXCLUSIVE MODE", t->from));
+    return sql_store_limit_lock_waits(c->store, false, err);
 }
 
 /* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
@@ -262,7 +286,6 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
     c->strangers = 0;
-    DR_TRY(ask_locking(c, err));
     DR_TRY(sql_store_limit_lock_waits(c->store, c->table->may_lock, err));
     for (uint64_t from = 0; from < count; from += each) {
         const uint64_t upto = count - from < each ? count : from + each;
@@ -317,8 +340,11 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
     dr_str_add(&q.text, " WHERE ");
     sql_store_add_keys(&q, c->table, c->key, pick, 0, count);
     sql_store_add_delete_order(&q, c->table, count);
-    c->has_yielded = dr_sql_send(&q, NULL, NULL) == DR_BUSY && can_skip_waits(c->store);
-    DR_TRY(q.rc);
+    const enum dr_code rc = dr_sql_send(&q, NULL, NULL);
+    const bool has_new_child = rc == DR_CONFLICT && c->walk.checks_references;
+    c->has_yielded = c->is_in_snapshot ? rc == DR_BUSY || has_new_child
+                                       : rc == DR_BUSY && can_skip_waits(c->store);
+    DR_TRY(rc);
     if (q.count != count) {
         return dr_fail(err, DR_CONFLICT,
                        "%s: %" PRIu64 " rows were deleted where %" PRIu64
@@ -355,7 +381,6 @@ static enum dr_code erase_at_once(struct sql_store_change *c, bool *is_done_out,
 {
     *is_done_out = false;
     if (may_delete_first(c)) { /* after a failed take, rows are likely to be locked again */
-        DR_TRY(ask_locking(c, err));
         return c->store->takes_skipped > 0 && c->table->may_lock
                    ? DR_OK
                    : delete_first(c, is_done_out, err);
@@ -403,8 +428,10 @@ static enum dr_code delete_picked(struct sql_store_change *c, const uint64_t *pi
         DR_TRY(erase_at_once(c, &is_done, err));
     }
     if (!is_done) {
+        DR_TRY(sql_store_replace_locks(c, err));
         DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err));
         DR_TRY(sql_store_check_epoch(c, err));
+        DR_TRY(dr_fault_pass("store.sql.erase.looked", err));
         DR_TRY(sql_store_change_same(c, pick, count, err));
         DR_TRY(tell_stayers(c, err));
     }
@@ -545,6 +572,8 @@ enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr
     struct dr_tally unused;
     DR_TRY(sql_store_change_init(&c, s, r, batch, &unused, err));
     DR_TRY(refuse_code(&c, err));
+    DR_TRY(ask_locking(&c, err));
+    c.is_in_snapshot = may_use_snapshot(c.table); /* it needs none, being rolled back */
     return c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
 }
 
@@ -563,6 +592,7 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
     DR_AUTO(change) struct sql_store_change c = {0};
     DR_TRY(explain_failure(&c, sql_store_change_init(&c, s, r, batch, tally, err), err));
     DR_TRY(refuse_code(&c, err));
+    DR_TRY(explain_failure(&c, ask_locking(&c, err), err));
     if (c.has_values) {
         DR_TRY(sql_store_select_restorable(s, &c.walk, err));
     }

@@ -135,7 +135,8 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     if (c->walk.spec.zone == NULL) {
         sql_store_add_selection(&q, &c->walk, &is_first);
     }
-    DR_TRY(dr_sql_exec(&q, q.is_pg ? " LIMIT 1 FOR UPDATE SKIP LOCKED)" : " LIMIT 1"));
+    DR_TRY(dr_sql_exec(&q, " LIMIT 1%s%s", q.is_pg ? sql_store_lock_words(c) : "",
+                       q.is_pg ? ")" : ""));
     *affected_out = q.count;
     return q.count > 1
                ? dr_fail(err, DR_INTERNAL, "%s: %" PRIu64 " rows were deleted instead of one",
@@ -204,6 +205,7 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
 static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *err)
 {
     DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
+    DR_TRY(sql_store_replace_locks(c, err));
     DR_TRY(sql_store_keyless_delete(c, err));
     return sql_store_check_epoch(c, err);
 }

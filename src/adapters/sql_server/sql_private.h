@@ -367,7 +367,8 @@ struct sql_store_change {
     struct dr_str key_text;
     uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
     bool has_values;
-    bool has_yielded; /* a DELETE gave way to the lock of another session */
+    bool has_yielded;    /* a DELETE gave way to the lock of another session */
+    bool is_in_snapshot; /* it locks no rows: see sql_store_replace_locks */
 };
 enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
                                    const struct dr_batch *batch, struct dr_tally *tally,
@@ -392,7 +393,7 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
                                enum sql_store_look look, struct dr_err *err);
 enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
-const char *sql_store_lock_words(const struct sql_store *s);
+const char *sql_store_lock_words(const struct sql_store_change *c);
 /* The columns that sql_store_take_look expects. */
 void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q);
 void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
@@ -405,6 +406,9 @@ void sql_store_settle_doubles(struct sql_store_change *c);
 /* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
+/* Call before a transaction's first query. If the login may not lock rows, it gets one snapshot
+ * instead: the server then refuses to delete a row that has changed or got a child since. */
+enum dr_code sql_store_replace_locks(struct sql_store_change *c, struct dr_err *err);
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
