@@ -11,7 +11,8 @@ import subprocess
 import sys
 
 from sql_site import Site, open_site
-from harness import ALL, DROVER, INNODB, KILLED, NOT_FOUND, REFUSED, SERVERS, SUPPORT, case, run_cases, running, until
+from harness import (ALL, BLOCKED, DROVER, INNODB, KILLED, NOT_FOUND, REFUSED, SERVERS, SUPPORT, case, run_cases,
+                     running, until)
 
 
 @case(*ALL)
@@ -121,25 +122,30 @@ def a_login_without_update_purges_every_kind_of_batch(db):
         assert len(db.rows(table)) == left
         db.drover("rollback", "1", "--yes")
         assert db.rows(table) == whole
-    with db.transaction("SELECT id FROM single WHERE id = 150 FOR UPDATE"):
-        with running(DROVER, "--data", db.data, *db.job("single", "id <= 300", url)):
+    with contextlib.ExitStack() as stack:
+        with db.transaction("SELECT id FROM single WHERE id = 150 FOR UPDATE"):
+            purge = stack.enter_context(running(DROVER, "--data", db.data, *db.job("single", "id <= 300", url)))
             until(lambda: db.rows("single", "id <= 300") == ["150"])
-    db.sql("CREATE FUNCTION kept() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';"
-           "CREATE TRIGGER kept BEFORE DELETE ON single FOR EACH ROW EXECUTE FUNCTION kept();")
-    assert "UPDATE on any one" in db.purge("single", "id = 150", "--allow-triggers", url=url, code=None)
-    db.sql("GRANT UPDATE (id) ON single TO narrow;")
-    db.purge("single", "id = 150", "--allow-triggers", url=url)
+        assert purge.wait(120) == 0
     assert db.rows("single", "id <= 300") == []
+    db.sql("CREATE FUNCTION kept() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';")
+    for table, triggered in ("single", "single"), ("lone", "lone_child"):
+        db.sql(f"CREATE TRIGGER kept BEFORE DELETE ON {triggered} FOR EACH ROW EXECUTE FUNCTION kept();")
+        job = table, "id = 400", "--allow-triggers"
+        assert "UPDATE on any one" in db.plan(*job, url=url)["warning"]
+        db.purge(*job, url=url, code=BLOCKED)
+        db.sql(f"GRANT UPDATE (id) ON {table} TO narrow;")
+        db.purge(*job, url=url)
+        assert db.rows(table, "id = 400") == []
 
 
 @case("postgres")
 def a_login_without_update_loses_no_write_between_comparing_and_deleting(db):
-    for n, (rule, write, stays) in enumerate((("", "UPDATE {} SET old = false WHERE id = 5", ["5"]),
-                                              ("", "UPDATE {} SET note = 'new' WHERE id = 5", []),
-                                              ("", "DELETE FROM {} WHERE id = 5", []),
-                                              ("", "INSERT INTO {}_child VALUES (5)", ["5"]),
-                                              ("ON DELETE CASCADE", "INSERT INTO {}_child VALUES (5)", ["5"]),
-                                              ("ON DELETE SET NULL", "INSERT INTO {}_child VALUES (5)", ["5"]))):
+    writes = [("", "UPDATE {} SET old = false WHERE id = 5", ["5"]), ("", "DELETE FROM {} WHERE id = 5", []),
+              ("", "UPDATE {} SET note = 'new' WHERE id = 5", [])]
+    writes += [(rule, "INSERT INTO {}_child VALUES (5)", ["5"])
+               for rule in ("", "DEFERRABLE INITIALLY DEFERRED", "ON DELETE CASCADE", "ON DELETE SET NULL")]
+    for n, (rule, write, stays) in enumerate(writes):
         table = f"raced{n}"
         db.fill(table, "id int PRIMARY KEY, old bool, note text", "n, n <= 20, ''", 30)
         db.fill(f"{table}_child", f"up int REFERENCES {table} {rule}", "30", 1)

@@ -127,19 +127,6 @@ void sql_store_change_fini(struct sql_store_change *c)
 
 /* ---- looking ---- */
 
-/* Rows that others have locked are skipped; the next pass finds them again. */
-const char *sql_store_lock_words(const struct sql_store_change *c)
-{
-    const struct sql_store *s = c->store;
-    if (c->is_in_snapshot) {
-        return "";
-    }
-    bool can_skip = s->is_pg            ? s->info->version >= 90500
-                    : s->info->is_mysql ? s->info->version >= 80001
-                                        : s->info->version >= 100600;
-    return can_skip ? " FOR UPDATE SKIP LOCKED" : " FOR UPDATE";
-}
-
 uint64_t sql_store_keys_each(const struct sql_store_change *c)
 {
     const struct sql_store_table *t = c->table;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erases a batch in one short transaction: lock the rows without waiting, compare them with what
- * was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs first and
- * the comparison decides between commit and rollback.
+/* Erases a batch in one short transaction: lock the rows without waiting (locks.c), compare them
+ * with what was read, delete the unchanged ones, commit. Where DELETE can return its rows, it runs
+ * first and the comparison decides between commit and rollback.
  *
  * A batch that was read in key order is named as one range, unless it is sparse. Any other is a
  * list of keys.
@@ -15,7 +15,7 @@
 #include "base/backoff.h"
 #include "base/fault.h"
 
-enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256 };
+enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256, UNLOCKED_RETRY_MS = 2000 };
 enum { SPAN_KEYS_PER_ROW = 8 }; /* passing over so many rows costs more than looking one up */
 
 static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err *err)
@@ -211,52 +211,6 @@ bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_stor
     return t->is_transactional && (s->is_pg || can_skip_waits(s));
 }
 
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err)
-{
-    const char *sql =
-        is_brief ? "SET LOCAL lock_timeout = '5ms'" : "SET LOCAL lock_timeout = '50ms'";
-    return s->is_pg ? dr_sqldb_exec(s->db, sql, NULL, 0, NULL, err) : DR_OK;
-}
-
-/* On PostgreSQL, FOR UPDATE takes the right to update. */
-static enum dr_code ask_locking(const struct sql_store_change *c, struct dr_err *err)
-{
-    struct sql_store_table *t = c->table;
-    if (t->is_locking_known) {
-        return DR_OK;
-    }
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    dr_sql_bind_text(&q, t->quoted);
-    t->may_lock =
-        !q.is_pg || dr_sql_number(&q, "SELECT has_any_column_privilege(?::text, 'UPDATE')") != 0;
-    t->is_locking_known = dr_sql_ok(&q);
-    return q.rc;
-}
-
-/* Triggers would see old data in a snapshot. */
-static bool may_use_snapshot(const struct sql_store_table *t)
-{
-    return !t->may_lock && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
-}
-
-enum dr_code sql_store_replace_locks(struct sql_store_change *c, struct dr_err *err)
-{
-    const struct sql_store_table *t = c->table;
-    c->is_in_snapshot = may_use_snapshot(t);
-    if (!c->is_in_snapshot) {
-        return t->may_lock ? DR_OK
-                           : dr_fail(err, DR_DENIED,
-                                     "%s has DELETE triggers, so its rows are locked first; grant "
-                                     "this login UPDATE on any one of its columns",
-                                     t->shown);
-    }
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    dr_sql_exec(&q, "SET TRANSACTION ISOLATION LEVEL REPEATABLE READ");
-    /* Before the snapshot is taken, or that could show an old definition. */
-    DR_TRY(dr_sql_exec(&q, "LOCK TABLE %s IN ROW EXCLUSIVE MODE", t->from));
-    return sql_store_limit_lock_waits(c->store, false, err);
-}
-
 /* Even a locked row may have to wait, for its entry in another index. Whoever holds that entry is
  * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q)
@@ -286,7 +240,8 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
     c->strangers = 0;
-    DR_TRY(sql_store_limit_lock_waits(c->store, c->table->may_lock, err));
+    /* Where this is the only way to delete, it waits longer. */
+    DR_TRY(sql_store_limit_lock_waits(c->store, sql_store_lock_obstacle(c->table) == NULL, err));
     for (uint64_t from = 0; from < count; from += each) {
         const uint64_t upto = count - from < each ? count : from + each;
         bool is_first = true;
@@ -342,8 +297,8 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
     sql_store_add_delete_order(&q, c->table, count);
     const enum dr_code rc = dr_sql_send(&q, NULL, NULL);
     const bool has_new_child = rc == DR_CONFLICT && c->walk.checks_references;
-    c->has_yielded = c->is_in_snapshot ? rc == DR_BUSY || has_new_child
-                                       : rc == DR_BUSY && can_skip_waits(c->store);
+    c->has_yielded = c->table->skips_locks ? rc == DR_BUSY || has_new_child
+                                           : rc == DR_BUSY && can_skip_waits(c->store);
     DR_TRY(rc);
     if (q.count != count) {
         return dr_fail(err, DR_CONFLICT,
@@ -489,11 +444,15 @@ static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, str
 {
     uint64_t count = pick_locked(c, pick);
     uint64_t each = c->has_yielded ? RETRY_ROWS_FIRST : count;
+    const dr_mono_ms until = dr_mono_now() + UNLOCKED_RETRY_MS;
     for (int i = 0; i < LOCK_TRIES_MAX && count > 0; i++) {
         bool has_yielded = false;
         (void)dr_wait_ms((uint64_t)LOCK_WAIT_MS << i, NULL, NULL);
         for (uint64_t from = 0; from < count; from += each) {
             struct dr_err other = {0};
+            if (c->table->skips_locks && dr_mono_now() > until) {
+                return DR_OK; /* each try waits for a moment; the next pass finds the rest */
+            }
             enum dr_code rc =
                 try_erase(c, pick + from, count - from < each ? count - from : each, false, &other);
             if (rc != DR_OK) { /* before_commit may have changed something elsewhere */
@@ -572,8 +531,7 @@ enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr
     struct dr_tally unused;
     DR_TRY(sql_store_change_init(&c, s, r, batch, &unused, err));
     DR_TRY(refuse_code(&c, err));
-    DR_TRY(ask_locking(&c, err));
-    c.is_in_snapshot = may_use_snapshot(c.table); /* it needs none, being rolled back */
+    DR_TRY(sql_store_ask_locking(s, c.table, err)); /* being rolled back, it needs no snapshot */
     return c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
 }
 
@@ -592,7 +550,7 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
     DR_AUTO(change) struct sql_store_change c = {0};
     DR_TRY(explain_failure(&c, sql_store_change_init(&c, s, r, batch, tally, err), err));
     DR_TRY(refuse_code(&c, err));
-    DR_TRY(explain_failure(&c, ask_locking(&c, err), err));
+    DR_TRY(explain_failure(&c, sql_store_ask_locking(s, c.table, err), err));
     if (c.has_values) {
         DR_TRY(sql_store_select_restorable(s, &c.walk, err));
     }

@@ -107,8 +107,8 @@ struct sql_store_table {
     bool is_transactional; /* a DELETE can be rolled back */
     bool was_walked;       /* the last scan reached the end */
     bool is_restorable_known;
-    bool is_locking_known, may_lock;    /* on PostgreSQL, FOR UPDATE takes the right to update */
-    struct dr_sql_condition restorable; /* read when first needed */
+    bool is_locking_known, may_lock, skips_locks; /* see locks.c */
+    struct dr_sql_condition restorable;           /* read when first needed */
     struct dr_sql_legal legal;
     int64_t rows_estimate;
     uint64_t bytes;
@@ -367,8 +367,7 @@ struct sql_store_change {
     struct dr_str key_text;
     uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
     bool has_values;
-    bool has_yielded;    /* a DELETE gave way to the lock of another session */
-    bool is_in_snapshot; /* it locks no rows: see sql_store_replace_locks */
+    bool has_yielded; /* a DELETE gave way to the lock of another session */
 };
 enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
                                    const struct dr_batch *batch, struct dr_tally *tally,
@@ -393,7 +392,6 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
                                enum sql_store_look look, struct dr_err *err);
 enum dr_code sql_store_probe(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
-const char *sql_store_lock_words(const struct sql_store_change *c);
 /* The columns that sql_store_take_look expects. */
 void sql_store_add_looked_columns(struct sql_store_change *c, struct dr_sql_script *q);
 void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
@@ -403,19 +401,26 @@ uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statem
 /* Copy the states of keys to the items that name them again. */
 void sql_store_settle_doubles(struct sql_store_change *c);
 
+/* ---- locks.c ---- */
+/* Sets t->may_lock and t->skips_locks. */
+enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *t,
+                                   struct dr_err *err);
+const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: there is none */
+/* A transaction that reads with sql_store_lock_words and commits calls this before its first query.
+ */
+enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
+const char *sql_store_lock_words(const struct sql_store_change *c);
+enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err);
+
 /* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
-/* Call before a transaction's first query. If the login may not lock rows, it gets one snapshot
- * instead: the server then refuses to delete a row that has changed or got a child since. */
-enum dr_code sql_store_replace_locks(struct sql_store_change *c, struct dr_err *err);
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
  */
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
-/* Together these make a DELETE fail with DR_BUSY rather than wait for a row. */
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err);
+/* With sql_store_limit_lock_waits, a DELETE that fails with DR_BUSY rather than wait for a row. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
 /* Deletes or masks those of the picked items that are locked and unchanged. */
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,

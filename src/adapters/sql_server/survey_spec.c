@@ -583,6 +583,10 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     hint_at_quotes(rc, spec.written, err);
     DR_TRY(rc);
     DR_TRY(sql_store_survey_relatives(s, &f->walk, c, err));
+    DR_TRY(sql_store_ask_locking(s, f->walk.table, err));
+    if (sql_store_lock_obstacle(f->walk.table) != NULL) {
+        sql_store_warn(&f->warning, sql_store_lock_obstacle(f->walk.table));
+    }
     const bool has_where = f->walk.spec.where != NULL;
     survey->sql->may_cascade = f->walk.may_cascade;
     if (!f->walk.may_cascade) {
