@@ -149,7 +149,8 @@ static const char *find_obstacle(struct dr_partition *p)
     if (!may_run(p, dr_sql_format(&p->x, "ALTER TABLE %s EXCHANGE PARTITION p WITH TABLE %s_0",
                                   absent, absent)) ||
         !may_run(p, dr_sql_format(&p->x, "LOCK TABLES %s WRITE", absent))) {
-        return "this login needs ALTER, CREATE, DROP, INSERT and LOCK TABLES on the database";
+        return "this login needs SELECT, ALTER, CREATE, DROP, INSERT and LOCK TABLES on the "
+               "database";
     }
     if (p->store->info->is_mysql && has_instant_columns(p)) {
         return "MySQL cannot detach it after an instant ADD or DROP COLUMN; rebuild the table with "

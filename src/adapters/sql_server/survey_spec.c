@@ -101,9 +101,10 @@ static enum dr_code is_whole_partition(struct sql_store *s, const struct sql_sto
         dr_str_addf(&q.text, "SELECT 1%s WHERE ", from.data);
         dr_sql_add_where(&q.text, w->spec.where);
         *out = dr_sql_number(&q, " IS NOT TRUE LIMIT 1") == 0;
-        if (s->is_pg && dr_sql_forgive(&q, DR_NOT_FOUND)) { /* it names the table with its schema */
-            *out = false;
-        }
+    }
+    /* The expression may name the table with its schema, and grants may be on the parent only. */
+    if (s->is_pg && (dr_sql_forgive(&q, DR_NOT_FOUND) || dr_sql_forgive(&q, DR_DENIED))) {
+        *out = false;
     }
     return q.rc;
 }

@@ -11,6 +11,8 @@
 #include "data/document.h"
 #include "engine/address/address.h"
 #include "engine/queue/archives.h"
+#include "sql/db/script.h"
+#include "sql/db/sqldb_catalog.h"
 #include "sql/dest/dest.h"
 #include "sql/rows/create.h"
 #include "store/sharded.h"
@@ -251,6 +253,27 @@ static struct dr_sqldb *find_origin(const struct restore_selection *s, struct re
     return t->is_other ? t->origin : t->db;
 }
 
+/* On MariaDB, whoever creates a table gets no right to use it, or even to see its columns. */
+static enum dr_code check_usable(struct dr_sqldb *db, const struct dr_dest_table *to,
+                                 struct dr_err *err)
+{
+    bool may_create = false;
+    bool may_use = true;
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(db, NULL, err);
+    const char *name = dr_sql_table_name(&q, to->schema, to->table);
+    if (q.dialect == DR_SQL_MARIADB) {
+        DR_TRY(dr_sqldb_may_prepare(db, dr_sql_format(&q, "CREATE TABLE %s (a int)", name),
+                                    &may_create, err));
+        DR_TRY(dr_sqldb_may_prepare(
+            db, dr_sql_format(&q, "INSERT INTO %s SELECT * FROM %s", name, name), &may_use, err));
+    }
+    return may_use || !may_create ? DR_OK
+                                  : dr_fail(err, DR_REFUSED,
+                                            "this login could create %s.%s, but not fill it; grant "
+                                            "it SELECT and INSERT there",
+                                            to->schema, to->table);
+}
+
 static enum dr_code create_table(const struct restore_selection *s, struct restore_target *t,
                                  const struct dr_archived_table *table,
                                  struct dr_store_command *command, struct dr_str *text,
@@ -278,6 +301,7 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
     dr_err_clear(err);
     const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
     const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
+    DR_TRY(check_usable(t->db, &to, err));
     DR_TRY(dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, &t->warning, err));
     DR_TRY(dr_sql_add_create(&create, text, err));
     DR_TRY(dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err));

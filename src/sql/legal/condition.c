@@ -256,8 +256,11 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     }
     refuse(g,
            dr_arena_printf(g->arena,
-                           "the expression of legal hold %s fails (%.300s); add a hold that "
-                           "works, and release %s",
+                           rc == DR_DENIED
+                               ? "the expression of legal hold %s fails (%.300s); let this login "
+                                 "read what %s reads"
+                               : "the expression of legal hold %s fails (%.300s); add a hold that "
+                                 "works, and release %s",
                            name, err->msg, name),
            err);
     return DR_OK;

@@ -284,10 +284,10 @@ static enum dr_code check_privileges(struct surveying *x)
     enum dr_code rc = t->dialect == DR_SQL_SQLITE ? DR_OK : ask(x, "-", NULL, &ignored);
     dr_str_clear(&x->sql);
     if (rc == DR_DENIED) {
-        return dr_fail(
-            x->err, DR_REFUSED,
-            "%s.%s cannot be masked: this login may not update the columns; grant UPDATE",
-            t->schema, t->name);
+        return dr_fail(x->err, DR_REFUSED,
+                       "%s.%s cannot be masked: this login may not update the columns; grant "
+                       "UPDATE on them and on any with ON UPDATE",
+                       t->schema, t->name);
     }
     if (rc == DR_READONLY) { /* the run waits for that */
         dr_err_clear(x->err);
