@@ -281,6 +281,7 @@ struct dr_tally {
     uint64_t conflicts; /* restore: something else is there now, left alone */
     uint64_t misfits;   /* restore: rejected for any other cause */
     uint64_t witnesses; /* probe: those of `same` that speak against a commit of their batch */
+    bool is_undone;     /* an erase that failed: it has certainly removed nothing */
 };
 
 enum { DR_STORE_IDENTITY_BYTES = 2048 };

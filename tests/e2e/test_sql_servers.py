@@ -99,6 +99,16 @@ def the_application_wins_a_row_that_it_reached_by_another_index(db):
     assert db.rows("live", "id <= 300", "id") == ["150"]
 
 
+@contextlib.contextmanager
+def stopped(db, fault, *job):
+    """The job stands still at the fault point during the block, and must then succeed."""
+    with running(DROVER, "--data", db.data, *job, fault=f"{fault}=stop") as purge:
+        assert os.WIFSTOPPED(os.waitpid(purge.pid, os.WUNTRACED)[1])
+        yield
+        purge.send_signal(signal.SIGCONT)
+        assert purge.wait(120) == 0
+
+
 def narrow_login(db, tables):
     """The URL of a login with the rights that the manual names. Without UPDATE it cannot lock rows."""
     if db.number("SELECT count(*) FROM pg_roles WHERE rolname = 'narrow'") == 0:
@@ -113,9 +123,11 @@ def a_login_without_update_purges_every_kind_of_batch(db):
     db.fill("lone_child", "up int REFERENCES lone ON DELETE CASCADE", "7", 1)
     db.fill("keyless", "id int", "n % 300")
     db.fill("single", "id int PRIMARY KEY", "n")
-    url = narrow_login(db, "lone, lone_child, keyless, single")
+    db.sql("CREATE TABLE split (id int PRIMARY KEY) PARTITION BY RANGE (id);"
+           "CREATE TABLE split_all PARTITION OF split DEFAULT; INSERT INTO split VALUES (1), (2);")
+    url = narrow_login(db, "lone, lone_child, keyless, single, split")
     for table, where, left, options in (("single", "id = 1", 599, ()), ("lone", "id <= 250", 351, ()),
-                                        ("keyless", "id < 100", 400, ("--allow-no-key",))):
+                                        ("keyless", "id < 100", 400, ("--allow-no-key",)), ("split", "id = 1", 1, ())):
         whole = db.rows(table)
         assert db.plan(table, where, *options, url=url)["rehearsed_rows"] > 0
         db.purge(table, where, *options, url=url)
@@ -150,15 +162,52 @@ def a_login_without_update_loses_no_write_between_comparing_and_deleting(db):
         db.fill(table, "id int PRIMARY KEY, old bool, note text", "n, n <= 20, ''", 30)
         db.fill(f"{table}_child", f"up int REFERENCES {table} {rule}", "30", 1)
         job = db.job(table, "old", narrow_login(db, f"{table}, {table}_child"))
-        with running(DROVER, "--data", db.data, *job, fault="store.sql.erase.looked=stop") as purge:
-            assert os.WIFSTOPPED(os.waitpid(purge.pid, os.WUNTRACED)[1])
+        with stopped(db, "store.sql.erase.looked", *job):
             db.sql(write.format(table) + ";")
             whole, children = db.rows(table), db.rows(f"{table}_child")
-            purge.send_signal(signal.SIGCONT)
-            assert purge.wait(120) == 0, write
         assert (db.rows(table, "id <= 20", "id"), db.rows(f"{table}_child")) == (stays, children), write
         db.drover("rollback", "1", "--yes")
         assert db.rows(table) == whole, write
+
+
+@case("postgres")
+def a_login_without_update_spares_a_keyless_row_that_it_has_waited_for(db):
+    db.fill("awaited", "id int", "n", 20)
+    job = *db.job("awaited", "id <= 10", narrow_login(db, "awaited")), "--allow-no-key"
+    with contextlib.closing(db.connect(seconds=120)) as writer:
+        writer.query("BEGIN; UPDATE awaited SET id = 99 WHERE id = 5")
+        with running(DROVER, "--data", db.data, *job) as purge:
+            writer.query("DO 'BEGIN WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted) LOOP"
+                         " PERFORM pg_sleep(0.001); END LOOP; END'; COMMIT")
+            assert purge.wait(120) == 0
+    assert (db.rows("awaited", "id NOT BETWEEN 11 AND 20"), db.items()["done"]) == (["99"], 9)
+
+
+@case("mariadb", "postgres", long=SERVERS)
+def a_batch_that_failed_does_not_claim_what_others_then_delete(db):
+    """A probe cannot tell that for a batch without a key, or of few rows."""
+    for n, (key, options) in enumerate((("", ["--allow-no-key"]), ("PRIMARY KEY", []),
+                                        ("", ["--allow-no-key", "--dest", db.url, "--into", "failed_history"]))):
+        table = f"failed{n}"
+        db.fill(table, f"id int {key}", "n", 5)
+        with stopped(db, "store.sql.erase.begun=error,erase.before", *db.job(table, "id <= 2"), *options):
+            db.sql(f"DELETE FROM {table} WHERE id = 1;")
+        assert (db.rows(table), db.items()["done"]) == (["3", "4", "5"], 1)
+        assert "--dest" not in options or db.rows("failed_history", columns="id") == ["2"]
+        db.drover("rollback", "1", "--yes")
+        assert db.rows(table) == ["2", "3", "4", "5"]
+
+
+@case("mariadb", long=INNODB)
+def a_restore_creates_no_table_that_it_may_not_fill(db):
+    db.fill("copied_back", "id int PRIMARY KEY", "n", 5)
+    db.admin(f"CREATE USER narrow IDENTIFIED BY '{db.password}'; GRANT CREATE ON drover.* TO narrow;"
+             "GRANT SELECT, INSERT, DELETE ON drover.copied_back TO narrow; GRANT PROCESS ON *.* TO narrow;")
+    db.purge("copied_back", "id <= 2", url=db.url.replace("//drover:", "//narrow:"))
+    assert "SELECT and INSERT" in db.drover("restore", "1", "id=1", "--into", "back", "--yes", code=REFUSED)
+    db.admin("GRANT CREATE, SELECT, INSERT ON drover.back TO narrow;")
+    db.drover("restore", "1", "id=1", "--into", "back", "--yes")
+    assert db.rows("back") == ["1"]
 
 
 @case("mariadb", "postgres", long=SERVERS)

@@ -88,6 +88,13 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
             !dr_sql_table_reads_zone(c->table->described, DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE));
 }
 
+void sql_store_note_undone(const struct sql_store_change *c)
+{
+    c->tally->is_undone = c->table->is_transactional &&
+                          !c->table->described->has_foreign_partition &&
+                          c->range->before_commit == NULL;
+}
+
 /* ---- a range of the key ---- */
 
 /* Whether one statement may name all of the batch, and hold the expression. */
@@ -405,6 +412,9 @@ static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pic
     const enum dr_code rc = delete_picked(c, pick, count, is_whole_batch, err);
     if (rc != DR_OK) {
         dr_sqldb_rollback(c->store->db);
+        if (is_whole_batch && !c->has_yielded) { /* otherwise some rows are committed apart */
+            sql_store_note_undone(c);
+        }
         return explain_failure(c, rc, err);
     }
     return commit(c, err);
@@ -565,7 +575,7 @@ enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct 
 {
     const enum dr_code rc = erase_batch(impl, r, batch, tally, err);
     if (rc != DR_OK) {
-        *tally = (struct dr_tally){0};
+        *tally = (struct dr_tally){.is_undone = tally->is_undone};
         sql_store_table_forget(impl, r->collection);
     }
     return rc;

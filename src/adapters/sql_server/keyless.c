@@ -120,8 +120,10 @@ static enum dr_code delete_one(struct sql_store_change *c, const struct dr_value
     const char *from = c->table->from;
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     dr_str_addf(&q.text, "DELETE FROM %s", from);
-    if (c->store->is_pg) {
-        dr_str_addf(&q.text, " WHERE (tableoid, ctid) = (SELECT tableoid, ctid FROM %s", from);
+    if (c->store->is_pg) { /* without a lock, only xmin reveals an update that it has waited for */
+        const char *version =
+            c->table->skips_locks ? "tableoid, ctid, xmin::text" : "tableoid, ctid";
+        dr_str_addf(&q.text, " WHERE (%s) = (SELECT %s FROM %s", version, version, from);
     }
     if (place != NULL) {
         sql_store_add_and(&q, &is_first);
@@ -205,7 +207,7 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
 static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *err)
 {
     DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
-    DR_TRY(sql_store_replace_locks(c, err));
+    DR_TRY(c->table->skips_locks ? sql_store_limit_lock_waits(c->store, false, err) : DR_OK);
     DR_TRY(sql_store_keyless_delete(c, err));
     return sql_store_check_epoch(c, err);
 }
@@ -213,7 +215,11 @@ static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *er
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    DR_TRY(sql_store_end_change(c, delete_checked(c, err), err));
+    const enum dr_code rc = delete_checked(c, err);
+    if (rc != DR_OK) {
+        sql_store_note_undone(c);
+    }
+    DR_TRY(sql_store_end_change(c, rc, err));
     if (c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }

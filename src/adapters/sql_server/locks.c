@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How an erase keeps rows as they are between comparing and deleting them. Usually it locks them.
  * On PostgreSQL that takes the right to update; a login without it gets one snapshot instead, in
- * which the server refuses to delete a row that has changed or got a child since. */
+ * which the server refuses to delete a row that has changed or got a child since. A table
+ * without a key needs neither, because one statement compares and deletes a row. */
 #include "adapters/sql_server/sql_private.h"
 
 /* A trigger or rule that skips a cascade's change also skips the server's check of the snapshot. */
@@ -30,7 +31,8 @@ enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *
     t->may_lock =
         !q.is_pg || dr_sql_number(&q, "SELECT has_any_column_privilege(?::text, 'UPDATE')") != 0;
     /* Triggers would see old data in a snapshot. */
-    t->skips_locks = !t->may_lock && !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE);
+    t->skips_locks =
+        !t->may_lock && (t->key_count == 0 || !dr_sql_table_fires(t->described, DR_SQL_ON_DELETE));
     for (uint32_t i = 0; t->skips_locks && i < t->child_count; i++) {
         t->skips_locks = !may_hide_cascade(&q, &t->child[i]);
     }

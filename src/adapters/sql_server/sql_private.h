@@ -406,7 +406,7 @@ void sql_store_settle_doubles(struct sql_store_change *c);
 enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *t,
                                    struct dr_err *err);
 const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: there is none */
-/* A transaction that reads with sql_store_lock_words and commits calls this before its first query.
+/* A transaction that deletes what SQL_STORE_LOOK_LOCK has seen calls this before its first query.
  */
 enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
 const char *sql_store_lock_words(const struct sql_store_change *c);
@@ -415,6 +415,8 @@ enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, stru
 /* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
+/* The only transaction of the batch has failed before its COMMIT. */
+void sql_store_note_undone(const struct sql_store_change *c);
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.

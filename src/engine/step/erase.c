@@ -145,6 +145,7 @@ static enum dr_code erase_items(struct dr_step_run *run, struct dr_step_report *
         rc = erase_secured(run, &tally, err);
     }
     dr_ahead_join(run);
+    dr_step_note_undone(run, &tally);
     DR_TRY(rc);
     note_erased(run, &tally, report);
     return DR_OK;

@@ -273,6 +273,14 @@ void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased)
     dr_step_close_frames(run, erased < run->env->batch->count);
 }
 
+void dr_step_note_undone(struct dr_step_run *run, const struct dr_tally *tally)
+{
+    if (tally->is_undone && run->spec.with_archive) {
+        dr_archive_note_all(run->writer, run->frame.number, DR_ARCHIVE_CERTAIN, DR_ARCHIVE_STAYED);
+        dr_step_keep_notes(run, DR_REMOTE_BRIEFLY);
+    }
+}
+
 void dr_step_seal(struct dr_step_run *run)
 {
     dr_archive_seal(run->writer);

@@ -227,6 +227,7 @@ enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tally, stru
     if (rc == DR_OK) {
         return take_stayers(run, tally->erased, err);
     }
+    dr_step_note_undone(run, tally);
     if (dr_code_retry(rc) == DR_RETRY_NEVER && rc != DR_LOST && rc != DR_STOPPED) {
         /* No next try may come to take the batch out of the history table. */
         struct dr_err ignored = {0};

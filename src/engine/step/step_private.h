@@ -263,6 +263,8 @@ void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint6
 void dr_step_close_frames(struct dr_step_run *run, bool has_stayers);
 /* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
+/* After a failed erase. Without this, what others delete or change would count as the batch's. */
+void dr_step_note_undone(struct dr_step_run *run, const struct dr_tally *tally);
 /* Lets the notes outlive this process, if it can. In a folder they do anyway. */
 void dr_step_keep_notes(struct dr_step_run *run, enum dr_remote_wait wait);
 void dr_step_seal(struct dr_step_run *run);
