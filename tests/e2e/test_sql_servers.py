@@ -140,7 +140,9 @@ def a_login_without_update_purges_every_kind_of_batch(db):
             until(lambda: db.rows("single", "id <= 300") == ["150"])
         assert purge.wait(120) == 0
     assert db.rows("single", "id <= 300") == []
-    db.sql("CREATE FUNCTION kept() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';")
+    db.sql("CREATE FUNCTION kept() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';"
+           "CREATE TRIGGER stamped BEFORE UPDATE ON lone_child FOR EACH ROW EXECUTE FUNCTION kept();")
+    db.purge("lone", "id = 399", url=url)
     for table, triggered in ("single", "single"), ("lone", "lone_child"):
         db.sql(f"CREATE TRIGGER kept BEFORE DELETE ON {triggered} FOR EACH ROW EXECUTE FUNCTION kept();")
         job = table, "id = 400", "--allow-triggers"
@@ -196,6 +198,17 @@ def a_batch_that_failed_does_not_claim_what_others_then_delete(db):
         assert "--dest" not in options or db.rows("failed_history", columns="id") == ["2"]
         db.drover("rollback", "1", "--yes")
         assert db.rows(table) == ["2", "3", "4", "5"]
+
+
+@case("mariadb", long=INNODB)
+def a_table_that_loses_its_transactions_under_a_batch_loses_no_row(db):
+    for table, key, options in ("turned", "PRIMARY KEY", []), ("turned_keyless", "", ["--allow-no-key"]):
+        db.fill(table, f"id int {key}", "n", 20)
+        with stopped(db, "store.sql.erase.begun", *db.job(table, "id <= 10"), *options):
+            db.sql(f"ALTER TABLE {table} ENGINE=MyISAM;")
+        assert (len(db.rows(table)), db.items()["done"]) == (10, 10)
+        db.drover("rollback", "1", "--yes")
+        assert len(db.rows(table)) == 20
 
 
 @case("mariadb", long=INNODB)

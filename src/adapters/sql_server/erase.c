@@ -274,9 +274,10 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
  * exactly the batch was deleted; the caller then locks the rows. */
 static enum dr_code delete_first(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
 {
+    DR_TRY(c->store->is_pg ? DR_OK : sql_store_hold_definition(c, err));
     const enum dr_code rc = delete_and_look(c, err);
-    if (rc == DR_OK && is_whole(c)) {
-        DR_TRY(sql_store_check_epoch(c, err)); /* the table's lock keeps the definition as it is */
+    if (rc == DR_OK && is_whole(c)) { /* the table's lock keeps the definition as it is */
+        DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
         *is_done_out = true;
         return DR_OK;
     }

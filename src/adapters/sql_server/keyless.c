@@ -12,7 +12,7 @@
 #include "adapters/sql_server/sql_private.h"
 #include "base/fault.h"
 
-enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024 };
+enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024, UNLOCKED_TRIES_MAX = 8 };
 
 struct sql_store_ahead {
     struct dr_batch *rows; /* a row is its key; the value is PostgreSQL's ctid */
@@ -208,14 +208,22 @@ static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *er
 {
     DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
     DR_TRY(c->table->skips_locks ? sql_store_limit_lock_waits(c->store, false, err) : DR_OK);
+    DR_TRY(c->store->is_pg ? DR_OK : sql_store_hold_definition(c, err));
     DR_TRY(sql_store_keyless_delete(c, err));
-    return sql_store_check_epoch(c, err);
+    return c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK;
 }
 
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
     DR_TRY(dr_sqldb_begin(c->store->db, err));
-    const enum dr_code rc = delete_checked(c, err);
+    enum dr_code rc = delete_checked(c, err);
+    for (int i = 1; rc == DR_BUSY && c->table->skips_locks && i < UNLOCKED_TRIES_MAX; i++) {
+        dr_err_clear(err);
+        dr_sqldb_rollback(c->store->db); /* the row's holder may be waiting for one of ours */
+        *c->tally = (struct dr_tally){0};
+        DR_TRY(dr_sqldb_begin(c->store->db, err));
+        rc = delete_checked(c, err);
+    }
     if (rc != DR_OK) {
         sql_store_note_undone(c);
     }

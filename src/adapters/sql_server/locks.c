@@ -2,8 +2,12 @@
 /* How an erase keeps rows as they are between comparing and deleting them. Usually it locks them.
  * On PostgreSQL that takes the right to update; a login without it gets one snapshot instead, in
  * which the server refuses to delete a row that has changed or got a child since. A table
- * without a key needs neither, because one statement compares and deletes a row. */
+ * without a key needs no snapshot, because one statement compares and deletes a row. */
+#include <string.h>
+
 #include "adapters/sql_server/sql_private.h"
+
+enum { TRIGGER_BEFORE_ROW = 3, TRIGGER_DELETE = 8, TRIGGER_UPDATE = 16 }; /* in pg_trigger.tgtype */
 
 /* A trigger or rule that skips a cascade's change also skips the server's check of the snapshot. */
 static bool may_hide_cascade(struct dr_sql_script *q, const struct sql_store_child *child)
@@ -11,13 +15,16 @@ static bool may_hide_cascade(struct dr_sql_script *q, const struct sql_store_chi
     if (child->rule == NULL || !child->is_readable) {
         return child->rule != NULL;
     }
+    const int type = TRIGGER_BEFORE_ROW |
+                     (strcmp(child->rule, "cascade") == 0 ? TRIGGER_DELETE : TRIGGER_UPDATE);
     dr_sql_bind_text(q, child->quoted);
     return dr_sql_number(
                q,
                "SELECT count(*) FROM pg_class c, to_regclass(?::text) top "
                "WHERE c.oid IN (SELECT top UNION SELECT relid FROM pg_partition_tree(top)) "
                "AND (relhasrules OR EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid "
-               "AND tgtype & 3 = 3 AND tgtype & 24 <> 0))") != 0; /* BEFORE each DELETE or UPDATE */
+               "AND tgenabled <> 'D' AND tgtype & %d = %d))",
+               type, type) != 0;
 }
 
 enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *t,
@@ -42,9 +49,10 @@ enum dr_code sql_store_ask_locking(struct sql_store *s, struct sql_store_table *
 
 const char *sql_store_lock_obstacle(const struct sql_store_table *t)
 {
-    return t->may_lock || t->skips_locks ? NULL
-                                         : "because of triggers, its rows must be locked; grant "
-                                           "this login UPDATE on any one of its columns";
+    return t->may_lock || t->skips_locks
+               ? NULL
+               : "because of triggers or rules, its rows must be locked; grant "
+                 "this login UPDATE on any one of its columns";
 }
 
 enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err)
@@ -63,6 +71,13 @@ enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr
     /* Before the snapshot is taken, or that could show an old definition. */
     DR_TRY(dr_sql_exec(&q, "LOCK TABLE %s IN ROW EXCLUSIVE MODE", t->from));
     return sql_store_limit_lock_waits(c->store, true, err);
+}
+
+enum dr_code sql_store_hold_definition(struct sql_store_change *c, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
+    DR_TRY(dr_sql_exec(&q, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from));
+    return sql_store_check_epoch(c, err);
 }
 
 /* Rows that others have locked are skipped; the next pass finds them again. */

@@ -409,6 +409,9 @@ const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: t
 /* A transaction that deletes what SQL_STORE_LOOK_LOCK has seen calls this before its first query.
  */
 enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
+/* On MariaDB and MySQL, locks the definition and checks it before a DELETE, which could not be
+ * undone after a change of engine. */
+enum dr_code sql_store_hold_definition(struct sql_store_change *c, struct dr_err *err);
 const char *sql_store_lock_words(const struct sql_store_change *c);
 enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err);
 

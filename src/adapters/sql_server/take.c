@@ -282,15 +282,6 @@ static enum dr_code take_next(struct taking *x, struct dr_err *err)
 
 /* ---- the transaction ---- */
 
-/* Locks the definition and checks it first: after a change of engine a DELETE could not be undone.
- */
-static enum dr_code hold_definition(struct sql_store_change *c, struct dr_err *err)
-{
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    DR_TRY(dr_sql_exec(&q, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from));
-    return sql_store_check_epoch(c, err);
-}
-
 static enum dr_code change_locked(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
@@ -315,7 +306,7 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
     DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, true, err)
-                           : hold_definition(c, err));
+                           : sql_store_hold_definition(c, err));
     DR_TRY(take_next(x, err));
     if (batch->count == 0) {
         return DR_OK;
