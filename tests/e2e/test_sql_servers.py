@@ -123,11 +123,11 @@ def a_login_without_update_purges_every_kind_of_batch(db):
     db.fill("lone_child", "up int REFERENCES lone ON DELETE CASCADE", "7", 1)
     db.fill("keyless", "id int", "n % 300")
     db.fill("single", "id int PRIMARY KEY", "n")
-    db.sql("CREATE TABLE split (id int PRIMARY KEY) PARTITION BY RANGE (id);"
-           "CREATE TABLE split_all PARTITION OF split DEFAULT; INSERT INTO split VALUES (1), (2);")
-    url = narrow_login(db, "lone, lone_child, keyless, single, split")
+    db.sql("CREATE TABLE cut (id int PRIMARY KEY) PARTITION BY RANGE (id);"
+           "CREATE TABLE cut_all PARTITION OF cut DEFAULT; INSERT INTO cut VALUES (1), (2);")
+    url = narrow_login(db, "lone, lone_child, keyless, single, cut")
     for table, where, left, options in (("single", "id = 1", 599, ()), ("lone", "id <= 250", 351, ()),
-                                        ("keyless", "id < 100", 400, ("--allow-no-key",)), ("split", "id = 1", 1, ())):
+                                        ("keyless", "id < 100", 400, ("--allow-no-key",)), ("cut", "id = 1", 1, ())):
         whole = db.rows(table)
         assert db.plan(table, where, *options, url=url)["rehearsed_rows"] > 0
         db.purge(table, where, *options, url=url)
