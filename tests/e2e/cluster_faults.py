@@ -10,7 +10,7 @@ import threading
 
 from cluster_lib import (Asker, Cluster, Lost, count, in_parallel, is_custom, promote, promote_until_done,
                          refuse_another_key, routes, upsert, wait_for)
-from frozen import is_frozen  # cluster_lib has put its folder on the path
+from frozen import freeze, is_frozen  # cluster_lib has put its folder on the path
 from harness import check_same as same, skip, truth
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -450,7 +450,7 @@ def case_a_leader_that_slept_learns_what_was_decided():
     c.create("sleep", shards=4, replicas=3)
     old = c.leader()
     asker = next(p for p in c.peers if p is not old)
-    os.kill(old.process.pid, signal.SIGSTOP)
+    freeze(old.process)
     rest = [p for p in c.peers if p is not old]
     truth("another one leads", c.leader(rest) in rest)
     own = Asker(asker.host, asker.port)

@@ -6,6 +6,7 @@ import pathlib
 import signal
 
 from table_steps import YES, dead
+from frozen import freeze
 from harness import DONE, UNHEALTHY, must
 
 IN_USE = 6
@@ -20,7 +21,7 @@ def frozen(case, *args):
         link.query("LOCK TABLES drover_shards WRITE")
         process = case.drover.start(*args)
         case.until(lambda: link.query(WAITING), 120)
-        process.send_signal(signal.SIGSTOP)
+        freeze(process)
     try:
         yield process
     finally:

@@ -19,6 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from client_lib import reserve_port
 from daemons_site import Machine, Site, url_at
+from frozen import freeze
 from tcp_proxy import Rule
 from s3_client import why_no_bucket
 from harness import (BUILD, DAMAGED, DROVER, INPUT, IS_LONG, KILLED, NOT_FOUND, REFUSED, SUPPORT, UNHEALTHY, ask, case,
@@ -198,7 +199,7 @@ def a_client_that_freezes_with_the_lock_is_ended(site):
     with subprocess.Popen([site.program, "tune", "1", "--priority", "7"], env=frozen.env,
                           stdout=subprocess.DEVNULL) as process:
         assert has_lock.wait(120)
-        process.send_signal(signal.SIGSTOP)
+        freeze(process)
         try:
             other.drover("pause", 1)
         finally:

@@ -9,6 +9,7 @@ import threading
 
 from tokenserver_lib import KIND, begin, end, once, same, truth, w, wait_for
 import storage_node
+from frozen import freeze
 from tokenserver_world import DAY_S, SECRET
 from harness import DONE, INPUT, INTERRUPTED, USAGE
 
@@ -173,7 +174,7 @@ def begin_holder():
     w.nodes.tell(0, held=True)
     holder = begin("--oneshot", "--per-node", 1)
     wait_for("its request", lambda: w.nodes.report(0)["requests"] == 1)
-    holder.send_signal(signal.SIGSTOP)
+    freeze(holder)
     w.nodes.tell(0, held=False)
     return holder
 

@@ -6,6 +6,7 @@
 #include <pthread.h>
 
 #include "raft/node.h"
+#include "support/frozen.h"
 
 #define TOY "toy election=1000 threshold=1000"
 
@@ -171,7 +172,7 @@ static void a_leader_killed_under_load_leaves_equal_logs(void **state)
         send_line(&c.peer[leader], "bench 100000 40");
         (void)ask(&c, halted, "applied 60000 %llu", (unsigned long long)loaded);
         assert_true(is_answer(&c, "OK"));
-        assert_int_equal(kill(c.peer[halted].pid, SIGSTOP), 0);
+        freeze(c.peer[halted].pid);
         (void)poll(NULL, 0, 300);
         assert_int_equal(kill(c.peer[halted].pid, SIGCONT), 0);
         (void)poll(NULL, 0, 50 * round);
@@ -194,12 +195,12 @@ static void a_leader_cut_off_answers_truthfully(void **state)
     unsigned old = find_leader(&c, 0);
     for (unsigned id = 1; id <= 3; id++) {
         if (id != old) {
-            assert_int_equal(kill(c.peer[id].pid, SIGSTOP), 0);
+            freeze(c.peer[id].pid);
         }
     }
     send_line(&c.peer[old], "propose 30000 cut off"); /* written by the leader, seen by nobody */
     (void)poll(NULL, 0, 100);
-    assert_int_equal(kill(c.peer[old].pid, SIGSTOP), 0);
+    freeze(c.peer[old].pid);
     for (unsigned id = 1; id <= 3; id++) {
         if (id != old) {
             assert_int_equal(kill(c.peer[id].pid, SIGCONT), 0);

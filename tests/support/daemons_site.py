@@ -12,6 +12,7 @@ import subprocess
 import threading
 import urllib.parse
 
+from frozen import freeze
 from sql_database import Database
 from tcp_proxy import TcpProxy
 from s3_client import s3_server
@@ -83,7 +84,7 @@ class Machine:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def freeze(self):
-        self.process.send_signal(signal.SIGSTOP)
+        freeze(self.process)
 
     def cut_off(self):
         for gate in self.gates:

@@ -2,6 +2,7 @@
 /* The Redis adapter when things go wrong: lost replies, servers that die, freeze, load or change
  * their role, memory that runs short; and its brakes, its commands and its rate. */
 #include "adapters/redis/redis_help.h"
+#include "support/frozen.h"
 
 /* ---- trouble ---- */
 
@@ -68,7 +69,7 @@ static void a_frozen_server_times_out(void **state)
     struct dr_range r = by_keys(v, job_s1);
     (void)fill(v, job_s1, 9);
     scan_one(&r, 1000, false);
-    (void)kill(v->pid, SIGSTOP);
+    freeze(v->pid);
     dr_mono_ms start = dr_mono_now();
     assert_int_equal(dr_store_erase(store, &r, batch, &tally, &err), DR_UNKNOWN);
     assert_true(dr_mono_now() - start < 9000);
@@ -191,7 +192,7 @@ static void health_sees_a_replica_that_lags(void **state)
     assert_true(h.is_ok);
     tell(v, "SET acknowledged 1");
     assert_int_equal(number(v, "WAIT 1 %d", WAIT_MS_MAX), 1);
-    (void)kill(replica->pid, SIGSTOP);
+    freeze(replica->pid);
     tell(v, "CONFIG SET client-output-buffer-limit %s", "replica 0 0 0");
     tell(v, "DEBUG POPULATE 1 filler 10");
     static char big[1 << 20];

@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "collections/cluster/shard_store_help.h"
+#include "support/frozen.h"
 #include "support/names.h"
 
 /* --- a server that is killed
@@ -92,14 +93,12 @@ static void a_killed_server_loses_nothing_confirmed_and_serves_again(void **stat
     dr_shards_give(&shop.set, steady.r);
 }
 
-/* To the server and its children, which PostgreSQL has one of per connection. */
-static void signal_server(int kind, int signal_number)
+/* PostgreSQL has a child for each connection. */
+static void signal_children(pid_t pid, int signal_number)
 {
     char path[64];
     char line[4096] = "";
-    pid_t pid = (pid_t)server[kind].pid;
     (void)snprintf(path, sizeof path, "/proc/%d/task/%d/children", (int)pid, (int)pid);
-    assert_int_equal(kill(pid, signal_number), 0);
     FILE *f = fopen(path, "r");
     assert_non_null(f);
     (void)fgets(line, sizeof line, f);
@@ -116,11 +115,14 @@ static void a_server_that_hangs_is_given_up_in_time(void **state)
     struct dr_err err = {0};
     struct shard_rows *r = take(shard_a);
     put(r, 1, 10, "a");
-    signal_server(shop.kind, SIGSTOP);
+    const pid_t pid = (pid_t)server[shop.kind].pid;
+    freeze(pid);
+    signal_children(pid, SIGSTOP);
     dr_mono_ms began = dr_mono_now();
     enum dr_code rc = try_put(r, 1, 11, "b", &err);
     dr_mono_ms took = dr_mono_now() - began;
-    signal_server(shop.kind, SIGCONT);
+    signal_children(pid, SIGCONT);
+    assert_int_equal(kill(pid, SIGCONT), 0);
     if ((rc != DR_UNREACHABLE && rc != DR_UNKNOWN && rc != DR_BUSY) || took > 4900) {
         fail_msg("%s after %lld ms: %s", dr_code_name(rc), (long long)took, err.msg);
     }
