@@ -21,7 +21,7 @@ static inline bool is_thread_running(const char *stat_path)
         (void)fclose(f);
     }
     const char *name_end = strrchr(line, ')');
-    return name_end != NULL && strchr("TZX", name_end[2]) == NULL;
+    return name_end != NULL && strchr("TtZX", name_end[2]) == NULL;
 }
 
 static inline bool has_running_thread(pid_t pid)
