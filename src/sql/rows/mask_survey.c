@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
+#include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/rows/mask_private.h"
 #include "sql/table/guard.h"
@@ -15,7 +17,8 @@ struct surveying {
     struct dr_sql_table *table;
     struct dr_arena *arena;
     const struct dr_mask **mask_of; /* for each column of the table, or NULL */
-    struct dr_str sql, warning;
+    struct dr_str sql;
+    size_t warning_room;
     struct dr_err *err;
 };
 
@@ -23,6 +26,13 @@ static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, c
 {
     return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s", x->table->schema,
                    x->table->name, c->name, why);
+}
+
+static void warn(struct surveying *x, const char *text)
+{
+    struct dr_sql_mask_survey *s = x->survey;
+    DR_ARRAY_GROW_IN(x->arena, s->warning, s->warning_count, x->warning_room);
+    s->warning[s->warning_count++] = text;
 }
 
 static bool has_column(const struct dr_sql_columns *list, uint32_t column)
@@ -190,6 +200,58 @@ static enum dr_code check_value(struct surveying *x, const struct dr_sql_column 
                                          text, c->type));
 }
 
+/* ---- what only SQLite takes ---- */
+
+static bool is_of_declared_type(struct dr_sql_script *q, const struct dr_sql_column *c,
+                                const char *text)
+{
+    if (c->logical != DR_LOGICAL_OTHER || is_number(text)) {
+        return true;
+    }
+    if (strstr(c->base_type, "date") == NULL && strstr(c->base_type, "time") == NULL) {
+        return strstr(c->base_type, "bool") == NULL;
+    }
+    dr_sql_bind_text(q, text);
+    return dr_sql_number(q, "SELECT julianday(?) IS NULL") == 0;
+}
+
+/* Of a compound key, only this column is compared. */
+static bool lacks_parent(struct dr_sql_script *q, const struct dr_sql_foreign_key *k, uint32_t at,
+                         const char *text)
+{
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        if (k->columns.at[i] == at) {
+            dr_sql_bind_text(q, text);
+            return dr_sql_number(q, "SELECT NOT EXISTS (SELECT 1 FROM %s WHERE %s = ?)",
+                                 dr_sql_name(q, k->parent_table),
+                                 dr_sql_name(q, k->parent_column[i])) != 0;
+        }
+    }
+    return false;
+}
+
+/* A server refuses these texts in the rehearsal. SQLite stores them, and some applications want
+ * that. It also allows a foreign key to a table that is gone, so a failed query is no error. */
+static void warn_of_value(struct surveying *x, const struct dr_sql_column *c, const char *text)
+{
+    const struct dr_sql_table *t = x->table;
+    struct dr_err ignored = {0};
+    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(x->db, NULL, &ignored);
+    if (!is_of_declared_type(&q, c, text)) {
+        warn(x, dr_arena_printf(
+                    x->arena,
+                    "%s is declared as %.200s, so the application may be unable to read its mask",
+                    c->name, c->type));
+    }
+    for (uint32_t i = 0; i < t->foreign_key_count; i++) {
+        if (lacks_parent(&q, &t->foreign_key[i], (uint32_t)(c - t->column), text)) {
+            warn(x, dr_arena_printf(
+                        x->arena, "the mask of %s breaks a foreign key, because %s has no such row",
+                        c->name, t->foreign_key[i].parent_table));
+        }
+    }
+}
+
 /* ---- unique indexes ---- */
 
 /* The statement that made the index, which names the columns of its expressions. */
@@ -256,11 +318,12 @@ static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *
                                       "random, and an index over at least %d characters",
                                       index->name, DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN));
     }
-    if (found[APART_BY_VALUE] != NULL && x->warning.len == 0) {
-        dr_str_addf(&x->warning,
+    if (found[APART_BY_VALUE] != NULL) {
+        warn(x, dr_arena_printf(
+                    x->arena,
                     "%s is unique, so a value that returns after it was hashed cannot be masked "
                     "again; random has no such limit",
-                    found[APART_BY_VALUE]->name);
+                    found[APART_BY_VALUE]->name));
     }
     return DR_OK;
 }
@@ -309,6 +372,9 @@ static enum dr_code check_all(struct surveying *x)
         if (m->kind == DR_MASK_TEXT) {
             DR_TRY(check_value(x, c, m));
         }
+        if (m->kind == DR_MASK_TEXT && t->dialect == DR_SQL_SQLITE) {
+            warn_of_value(x, c, m->text);
+        }
     }
     for (uint32_t i = 0; i < t->index_count; i++) {
         DR_TRY(t->index[i].is_unique ? check_index(x, &t->index[i]) : DR_OK);
@@ -324,10 +390,6 @@ static enum dr_code write_results(struct surveying *x)
         sql_mask_add_unmasked(x->table, dr_sql_table_column(x->table, m->name), m, &x->sql);
     }
     s->unmasked = dr_arena_strdup(x->arena, dr_str_text(&x->sql));
-    s->warning = x->warning.len == 0 ? NULL : dr_arena_strdup(x->arena, x->warning.data);
-    if (x->warning.len > 0 && s->warning == NULL) {
-        return dr_fail_nomem(x->err);
-    }
     return dr_sql_check_where("mask", s->unmasked, x->table->dialect == DR_SQL_POSTGRES, x->err);
 }
 
@@ -335,6 +397,7 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct surveying x = {.db = db, .survey = s, .arena = a, .err = err};
+    s->warning_count = 0;
     DR_TRY(dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err));
     x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
     enum dr_code rc = check_all(&x);
@@ -343,7 +406,6 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
     }
     dr_free(x.mask_of);
     dr_str_fini(&x.sql);
-    dr_str_fini(&x.warning);
     dr_sql_table_destroy(x.table);
     return rc;
 }

@@ -98,8 +98,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
         return dr_fail_text(err);
     }
     DR_TRY(dr_sql_purge_resolve(r, s, err));
-    if (m->survey.warning != NULL) {
-        dr_request_warn(r, err, "%s", m->survey.warning);
+    for (size_t i = 0; i < m->survey.warning_count; i++) {
+        dr_request_warn(r, err, "%s", m->survey.warning[i]);
     }
     return DR_OK;
 }
