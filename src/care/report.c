@@ -313,6 +313,13 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     return j;
 }
 
+json_t *dr_report_failure(const char *reason, bool is_dry_run)
+{
+    return json_pack("{s:n, s:b, s:s, s:o, s:o}", "operation", "dry_run", is_dry_run, "status",
+                     "failed", "reason", dr_show_text_json(reason), "ended",
+                     dr_json_time(dr_wall_now()));
+}
+
 enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
                             struct dr_err *err)
 {

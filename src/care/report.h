@@ -20,6 +20,8 @@ DR_MUST enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, j
                                     struct dr_err *err);
 /* Of a run that found nothing due, from dr_job_nothing_due_json. NULL if a text is not UTF-8. */
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms);
+/* Of a command that failed before it could report. It has no counts, because they are not known. */
+json_t *dr_report_failure(const char *reason, bool is_dry_run);
 /* For people, at most `rows_max` rows of the table (0: all). */
 DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                                     struct dr_str *out, struct dr_err *err);

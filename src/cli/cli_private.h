@@ -43,6 +43,7 @@ struct dr_cli {
     dr_serve_fn *serve; /* NULL: this build has no API */
     bool is_json, is_quiet, is_yes;
     bool is_dry_run;            /* by --dry-run, or by the configuration file of a kind */
+    bool has_reported;          /* the file of --report was written, or that was tried */
     const char *data_dir;       /* it may not exist yet */
     char *state_dir;            /* owns data_dir when that is the user's state folder */
     char *state_url;            /* of shared state, or NULL. May hold a password */
@@ -230,6 +231,8 @@ DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_un
 /* --- report_cmd.c ----------------------------------------------------------------------------- */
 /* Whether the file of --report can be written; asked before anything is done. */
 DR_MUST enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err);
+/* Keeps the report of an earlier run from standing for a command that has failed without one. */
+void dr_cli_report_failure(const struct dr_cli *c, const char *reason);
 /* These write the --report file, if any, for a dry run or a finished operation. A write error does
  * not replace a failing `rc` or `exit_code`. */
 DR_MUST enum dr_code dr_cli_report_plan(struct dr_cli *c, const struct dr_plan *plan,

@@ -38,6 +38,19 @@ static enum dr_exit exit_of_data(enum dr_code code)
     return dr_exit_of(code, DR_AT_NOTHING);
 }
 
+const char *dr_exit_text(int exit_code)
+{
+    switch (exit_code) {
+#define X(name, number, text)                                                                      \
+    case (number):                                                                                 \
+        return (text);
+        DR_EXIT_MAP(X)
+#undef X
+    default:
+        return "failed";
+    }
+}
+
 enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place)
 {
     if (place == DR_AT_DATA) {

@@ -31,6 +31,7 @@ enum dr_exit {
 #undef X
 };
 
+const char *dr_exit_text(int exit_code);
 enum dr_exit dr_exit_of(enum dr_code code, enum dr_error_source place);
 /* The exit code for an operation's final status. With `is_undo_asked`, a rollback is a success. A
  * status that is not final gives DR_EXIT_FAILED. */

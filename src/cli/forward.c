@@ -66,6 +66,7 @@ static enum dr_code write_report(struct dr_cli *c, const json_t *output, enum dr
     struct dr_err own = {0};
     const char *path = dr_args_text(c->args, "report", NULL);
     const json_t *report = json_object_get(output, "report");
+    c->has_reported = c->has_reported || json_is_object(report);
     if (path == NULL || !json_is_object(report) || dr_report_write(path, report, &own) == DR_OK) {
         return rc;
     }

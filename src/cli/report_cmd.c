@@ -21,10 +21,24 @@ enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err)
     return path == NULL || c->served != NULL ? DR_OK : dr_report_check(path, err);
 }
 
+void dr_cli_report_failure(const struct dr_cli *c, const char *reason)
+{
+    struct dr_err err = {0};
+    const char *path = dr_args_text(c->args, "report", NULL);
+    if (path == NULL || c->has_reported || dr_report_check(path, &err) != DR_OK) {
+        return;
+    }
+    DR_AUTO(json) json_t *report = dr_report_failure(reason, c->is_dry_run);
+    if (dr_report_write(path, report, &err) != DR_OK) {
+        dr_cli_complain("%s", err.msg);
+    }
+}
+
 /* A client writes the file by itself. */
 static enum dr_code put_report(struct dr_cli *c, const char *path, json_t *report,
                                struct dr_err *err)
 {
+    c->has_reported = true;
     if (c->served == NULL) {
         return dr_report_write(path, report, err);
     }

@@ -71,6 +71,26 @@ def test_commands_keep_their_shape_when_nothing_is_due(folder):
     same_shape("--rehearse", rehearsal, folder.json(*create, "--rehearse"))
 
 
+def test_a_failure_replaces_the_last_report(folder):
+    def report_of(*words):
+        code = folder.run(*words, "--yes", "--report", "report.json").returncode
+        return code, json.loads((folder.path / "report.json").read_text())
+
+    idle = folder.write("idle.json", purge_job(folder, "id < 0"))
+    purge = ["sql", "purge", "--table", "visits", "--allow-scan", "--where", "id > 0", "--url"]
+    for words in ([*purge, "sqlite:app.db", "--max-items", "1"], [*purge, "sqlite:absent.db"],
+                  [*purge, "postgres://me:hunter2@/none?host=/no/such/folder"], ["run", "absent.json"],
+                  ["run", "99"]):
+        check.same(report_of("run", idle)[1]["status"], "done", "the run before")
+        code, report = report_of(*words)
+        check.that(code and report["status"] == "failed" and report["reason"] and "erased" not in report,
+                   f"{words}: {code} {report}")
+        check.that("hunter2" not in json.dumps(report), "no password")
+    job = (folder.path / "idle.json").read_text()
+    check.that(folder.run("run", "--report", "idle.json").returncode, "the job is missing")
+    check.same((folder.path / "idle.json").read_text(), job, "a wrong command line overwrites nothing")
+
+
 def test_the_daemon_keeps_its_shape_when_nothing_is_due(folder):
     idle = purge_job(folder, "id < 0")
     with folder.daemon("--no-catalog") as port:

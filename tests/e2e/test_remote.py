@@ -173,6 +173,10 @@ def test_files_are_written_on_the_client(folder):
         check.same(report(*job), client.json("report", "1"), "the report of a run")
         check.same(report(*job)["operation"], None, "the report when nothing is due")
         check.that(not (folder.path / "report.json").exists(), "the daemon wrote none")
+        for failing in (*purge("id > 0"), "--max-items", "1"), ("run", "99"):
+            (client.path / "report.json").unlink()
+            client.run(*failing, "--report", "report.json", "--yes")
+            check.same(json.loads((client.path / "report.json").read_text())["status"], "failed", f"{failing}")
         check.that(client.run(*purge("id > 0"), "--yes", "--report", "no/such/file").returncode and rows(folder) == 70,
                    "a report that cannot be written stops the job first")
         for form in "csv", "parquet", "sql":
