@@ -182,7 +182,9 @@ def plan_refuses_what_does_not_fit(site):
 @case("sqlite")
 def plan_warns_of_texts_that_only_sqlite_takes(site):
     site.sql("CREATE TABLE loose1 (id integer PRIMARY KEY, code text UNIQUE); INSERT INTO loose1 VALUES (1, 'a');"
+             " CREATE TABLE loose3 (id PRIMARY KEY); INSERT INTO loose3 VALUES (1);"
              " CREATE TABLE loose2 (id int PRIMARY KEY, owner int REFERENCES loose1, kind REFERENCES loose1 (code),"
+             " plain int REFERENCES loose3 REFERENCES gone,"
              " orphan int REFERENCES gone, joined datetime, born DATE, is_active bool, untyped);"
              " INSERT INTO loose2 (id, owner, joined) VALUES (1, 5, '2020-01-01'), (2, 1, NULL);")
 
@@ -191,10 +193,11 @@ def plan_warns_of_texts_that_only_sqlite_takes(site):
         warnings = " ".join(line["text"] for line in plan["scope"] if line["label"] == "warning")
         return [one for one in masks if re.search(rf"\b{one.split('=')[0]}\b", warnings)]
 
-    bad = ["owner=text:9", "kind=text:b", "joined=text:erased", "born=text:", "is_active=text:erased"]
+    bad = ["owner=text:9", "kind=text:b", "joined=text:erased", "born=text:", "is_active=text:erased",
+           "plain=text:9"]
     assert warned(*bad, "orphan=text:1", "untyped=text:erased") == bad
-    assert not warned("owner=text:1", "kind=text:a", "joined=text:1970-01-01 00:00:00", "born=text:0",
-                      "is_active=text:0")
+    assert not warned("owner=text:1", "kind=text:a", "joined=text:1970-01-01 00:00:00+00", "born=text:0",
+                      "is_active=text:0", "plain=text:1")
     assert "loose1" in mask(site, "loose2", "id = 1", ("owner=text:9",), "--quiet")
     assert site.rows("loose2", "owner = 9", "id") == ["1"]
 

@@ -212,36 +212,43 @@ static bool is_of_declared_type(struct dr_sql_script *q, const struct dr_sql_col
         return strstr(c->base_type, "bool") == NULL;
     }
     dr_sql_bind_text(q, text);
-    return dr_sql_number(q, "SELECT julianday(?) IS NULL") == 0;
+    dr_sql_bind_text(q, text); /* a date may be followed by a zone that SQLite does not know */
+    return dr_sql_number(q, "SELECT coalesce(date(?), date(substr(?, 1, 10))) IS NULL") == 0;
 }
 
-/* Of a compound key, only this column is compared. */
+/* Of a compound key, only this column is compared. A parent without a type does not convert text.
+ * SQLite allows a foreign key to a table that is gone, so a failed query is no error. */
 static bool lacks_parent(struct dr_sql_script *q, const struct dr_sql_foreign_key *k, uint32_t at,
                          const char *text)
 {
+    (void)dr_sql_forgive(q, q->rc);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         if (k->columns.at[i] == at) {
             dr_sql_bind_text(q, text);
-            return dr_sql_number(q, "SELECT NOT EXISTS (SELECT 1 FROM %s WHERE %s = ?)",
+            dr_sql_bind_text(q, text);
+            return dr_sql_number(q, "SELECT NOT EXISTS (SELECT 1 FROM %s WHERE %s IN (?, ?%s))",
                                  dr_sql_name(q, k->parent_table),
-                                 dr_sql_name(q, k->parent_column[i])) != 0;
+                                 dr_sql_name(q, k->parent_column[i]),
+                                 is_number(text) ? " + 0" : "") != 0;
         }
     }
     return false;
 }
 
 /* A server refuses these texts in the rehearsal. SQLite stores them, and some applications want
- * that. It also allows a foreign key to a table that is gone, so a failed query is no error. */
+ * that. */
 static void warn_of_value(struct surveying *x, const struct dr_sql_column *c, const char *text)
 {
     const struct dr_sql_table *t = x->table;
     struct dr_err ignored = {0};
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(x->db, NULL, &ignored);
     if (!is_of_declared_type(&q, c, text)) {
-        warn(x, dr_arena_printf(
-                    x->arena,
-                    "%s is declared as %.200s, so the application may be unable to read its mask",
-                    c->name, c->type));
+        warn(x,
+             dr_arena_printf(x->arena,
+                             "%s is declared as %.200s, so the application may be unable to read "
+                             "its mask; use %s",
+                             c->name, c->type,
+                             strstr(c->base_type, "bool") != NULL ? "0 or 1" : "a date, or null"));
     }
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         if (lacks_parent(&q, &t->foreign_key[i], (uint32_t)(c - t->column), text)) {
