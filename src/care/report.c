@@ -313,11 +313,12 @@ json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms)
     return j;
 }
 
-json_t *dr_report_failure(const char *reason, bool is_dry_run)
+json_t *dr_report_failure(int64_t followed_op, const char *reason, bool is_dry_run)
 {
-    return json_pack("{s:n, s:b, s:s, s:o, s:o}", "operation", "dry_run", is_dry_run, "status",
-                     "failed", "reason", dr_show_text_json(reason), "ended",
-                     dr_json_time(dr_wall_now()));
+    return json_pack("{s:o?, s:b, s:s, s:o, s:o}", "operation",
+                     followed_op != 0 ? json_integer(followed_op) : NULL, "dry_run", is_dry_run,
+                     "status", followed_op != 0 ? "unknown" : "failed", "reason",
+                     dr_show_text_json(reason), "ended", dr_json_time(dr_wall_now()));
 }
 
 enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, json_t **out,
@@ -359,6 +360,20 @@ enum dr_code dr_report_check(const char *path, struct dr_err *err)
                        strerror(errno));
     }
     return DR_OK;
+}
+
+bool dr_report_may_replace(const char *path)
+{
+    struct stat st;
+    struct dr_err ignored = {0};
+    if (dr_report_check(path, &ignored) != DR_OK) {
+        return false;
+    }
+    if (stat(path, &st) != 0 || st.st_size == 0) {
+        return true;
+    }
+    DR_AUTO(json) json_t *old = json_load_file(path, 0, NULL);
+    return json_object_get(old, "status") != NULL && json_object_get(old, "operation") != NULL;
 }
 
 static int append_piece(const char *data, size_t bytes, void *arg)

@@ -20,13 +20,17 @@ DR_MUST enum dr_code dr_report_plan(const struct dr_plan *p, uint64_t took_ms, j
                                     struct dr_err *err);
 /* Of a run that found nothing due, from dr_job_nothing_due_json. NULL if a text is not UTF-8. */
 json_t *dr_report_nothing_due(const json_t *summary, uint64_t took_ms);
-/* Of a command that failed before it could report. It has no counts, because they are not known. */
-json_t *dr_report_failure(const char *reason, bool is_dry_run);
+/* Of a command that failed before it could report. It has no counts, because they are not known.
+ * `followed_op` is an operation that may go on without the command, or 0. */
+json_t *dr_report_failure(int64_t followed_op, const char *reason, bool is_dry_run);
 /* For people, at most `rows_max` rows of the table (0: all). */
 DR_MUST enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max,
                                     struct dr_str *out, struct dr_err *err);
 /* Checks that the file can be written, before work that may take days. DR_INPUT if not. */
 DR_MUST enum dr_code dr_report_check(const char *path, struct dr_err *err);
+/* Whether the path has a report, an empty file or none, so that writing there loses nothing else.
+ */
+bool dr_report_may_replace(const char *path);
 /* Writes the file atomically. */
 DR_MUST enum dr_code dr_report_write(const char *path, const json_t *report, struct dr_err *err);
 /* The report's JSON as text, in the order of its fields. */

@@ -105,8 +105,7 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
         const bool is_state_away = c.state_url != NULL && (rc == DR_UNREACHABLE || rc == DR_DENIED);
         exit_code = (int)dr_exit_of(rc, is_state_away ? DR_AT_STORE : c.place);
     }
-    /* After a mistake in the command line, --report may have taken the name of another file. */
-    if (c.command != NULL && exit_code != DR_EXIT_DONE && exit_code != DR_EXIT_USAGE) {
+    if (c.command != NULL && exit_code != DR_EXIT_DONE) {
         dr_cli_report_failure(&c, rc != DR_OK && err.msg[0] != '\0' ? err.msg
                                                                     : dr_exit_text(exit_code));
     }

@@ -44,6 +44,7 @@ struct dr_cli {
     bool is_json, is_quiet, is_yes;
     bool is_dry_run;            /* by --dry-run, or by the configuration file of a kind */
     bool has_reported;          /* the file of --report was written, or that was tried */
+    int64_t followed_op;        /* the operation that this command has watched at a daemon, or 0 */
     const char *data_dir;       /* it may not exist yet */
     char *state_dir;            /* owns data_dir when that is the user's state folder */
     char *state_url;            /* of shared state, or NULL. May hold a password */

@@ -357,6 +357,7 @@ static enum dr_code fail_unwatched(int64_t op_id, struct dr_err *err)
 enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
                                  json_t **op_json, struct dr_err *err)
 {
+    c->followed_op = op_id;
     struct watcher w;
     start_watcher(&w, c, op_id);
     dr_cli_become_graceful(c);

@@ -62,5 +62,5 @@ enum dr_code dr_cli_rehearse(struct dr_cli *c, const struct dr_prepared *p, int 
     if (r.differing > 0 || r.undone < r.steps) {
         *exit_out = DR_EXIT_UNHEALTHY;
     }
-    return DR_OK;
+    return dr_cli_report_op(c, op_id, DR_OK, *exit_out, err);
 }

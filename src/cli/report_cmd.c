@@ -25,10 +25,13 @@ void dr_cli_report_failure(const struct dr_cli *c, const char *reason)
 {
     struct dr_err err = {0};
     const char *path = dr_args_text(c->args, "report", NULL);
-    if (path == NULL || c->has_reported || dr_report_check(path, &err) != DR_OK) {
+    /* The failure may be that --report has taken the name of the job file. */
+    if (path == NULL || c->has_reported || !dr_report_may_replace(path)) {
         return;
     }
-    DR_AUTO(json) json_t *report = dr_report_failure(reason, c->is_dry_run);
+    DR_AUTO(json)
+    json_t *report =
+        dr_report_failure(c->followed_op, reason, c->is_dry_run || dr_args_has(c->args, "dry-run"));
     if (dr_report_write(path, report, &err) != DR_OK) {
         dr_cli_complain("%s", err.msg);
     }

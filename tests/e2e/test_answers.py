@@ -87,8 +87,12 @@ def test_a_failure_replaces_the_last_report(folder):
                    f"{words}: {code} {report}")
         check.that("hunter2" not in json.dumps(report), "no password")
     job = (folder.path / "idle.json").read_text()
-    check.that(folder.run("run", "--report", "idle.json").returncode, "the job is missing")
-    check.same((folder.path / "idle.json").read_text(), job, "a wrong command line overwrites nothing")
+    for words in [], ["out.json"], ["99"]:
+        check.that(folder.run("run", "--report", "idle.json", *words).returncode, "the job is missing")
+        check.same((folder.path / "idle.json").read_text(), job, "a wrong command line overwrites no other file")
+    code, report = report_of("table", "create", "t", "--columns", "id BIGINT PRIMARY KEY", "--shards", "1", "--rf", "1",
+                             "--node", "sqlite:n1.db", "--rehearse")
+    check.same((code, report["status"]), (0, "rolled back"), "a rehearsal replaces the failure")
 
 
 def test_the_daemon_keeps_its_shape_when_nothing_is_due(folder):

@@ -231,7 +231,7 @@ def test_tables_use_the_daemons_catalog(folder):
 
 def test_steering(folder):
     with served(folder) as (client, _):
-        run = client.start(*purge("id <= 90"), "--rate", "2", "--batch-max", "1", "--yes")
+        run = client.start(*purge("id <= 90"), "--rate", "2", "--batch-max", "1", "--yes", "--report", "report.json")
         wait_for("the first rows", lambda: rows(folder) < 100)
         check.same(client.json("pause", "1", "--reason=--a b")["reason"], "--a b", "pause")
         client.must("watch", "1", code=EARLY)
@@ -239,6 +239,8 @@ def test_steering(folder):
         client.must("resume", "1")
         run.send_signal(signal.SIGINT)
         check.same((finish(run).returncode, client.json("status", "1")["wish"]), (130, "run"), "Ctrl-C")
+        report = json.loads((client.path / "report.json").read_text())
+        check.same((report["operation"], report["status"]), (1, "unknown"), "its report")
         client.must("stop", "1", "--now", "--yes")
         check.same(rows(folder), 100, "stop --now")
         client.must("archive", "expire", "1", "--yes")
