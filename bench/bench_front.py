@@ -11,7 +11,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "e2e"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e/tables"))
 from table_apps import Server, admin_url, latencies, start_gateway  # noqa: E402
 from table_lib import Drover  # noqa: E402
 

@@ -47,6 +47,8 @@ class Task:
     outcome: str | None = None  # "ok", "skip" or "FAIL", once it has ended
     skips: list = field(default_factory=list)  # what it left out, and why
     reasons: list = field(default_factory=list)  # of a failure, repeated at the end of the run
+    measured: tuple = ()  # seconds on the clock and of the processor, once it has run
+    cases: int = 0  # that passed
 
     def start(self):
         self.log = tempfile.TemporaryFile()
@@ -61,12 +63,12 @@ class Task:
         if counts in (None, (0, 0)):
             self.outcome, self.reasons = "FAIL", ["it counted no case; a test ends with 'N passed, N failed'"]
             return self.reasons[0]
-        passed, skipped = counts
-        self.outcome = "ok" if passed else "skip"
+        self.cases, skipped = counts
+        self.outcome = "ok" if self.cases else "skip"
         self.skips = list(dict.fromkeys(line[5:] for line in lines if line.startswith("SKIP ")))
         if skipped and not self.skips:
             self.skips = [f"{skipped} of its cases"]
-        return f"{passed} cases" + (f", {skipped} skipped" if skipped else "")
+        return f"{self.cases} cases" + (f", {skipped} skipped" if skipped else "")
 
     def finish(self, status, cpu_seconds):
         code = self.process.returncode = os.waitstatus_to_exitcode(status)
@@ -85,8 +87,19 @@ class Task:
             shown = self.judge(lines)
         else:
             self.outcome, shown = "ok", ""
-        print(f"{self.outcome:4} {self.name:34} {time.monotonic() - self.begun:4.0f}s wall {cpu_seconds:4.0f}s cpu ",
-              shown, flush=True)
+        self.measured = time.monotonic() - self.begun, cpu_seconds
+        print("{:4} {:56} {:4.0f}s wall {:4.0f}s cpu ".format(self.outcome, self.name, *self.measured), shown,
+              flush=True)
+
+
+def keep_times(tasks, path):
+    """Updates the file's rows for the tasks that ran, and keeps those of other runs. The costliest come first."""
+    lines = path.read_text().splitlines()[1:] if path.exists() else []
+    lines += ["{}\t{:.1f}\t{:.1f}\t{}\t{}".format(task.name, *task.measured, task.outcome, task.cases)
+              for task in tasks if task.measured]
+    rows = {line.split("\t")[0]: line for line in lines if line.count("\t") == 4}
+    lines = sorted(rows.values(), key=lambda line: -float(line.split("\t")[2]))
+    path.write_text("\n".join(["name\twall_seconds\tcpu_seconds\toutcome\tcases", *lines, ""]))
 
 
 def start_ready(waiting, running, jobs):
@@ -103,8 +116,9 @@ def start_ready(waiting, running, jobs):
             waiting.remove(task)
 
 
-def run(tasks, jobs):
-    """Earlier tasks start first, and each is listed after those it needs. Returns the exit code."""
+def run(tasks, jobs, times=None):
+    """Earlier tasks start first, and each is listed after those it needs. `times` is the file that keeps each task's
+    time, also after an interrupt. Returns the exit code."""
     waiting, running, begun, cpu_seconds = list(tasks), {}, time.monotonic(), 0
     try:
         start_ready(waiting, running, jobs)
@@ -121,6 +135,8 @@ def run(tasks, jobs):
                 task.process.wait(1)
             except subprocess.TimeoutExpired:
                 task.process.kill()
+        if times:
+            keep_times(tasks, times)
     passed = sum(task.is_test for task in tasks if task.outcome == "ok")
     failed = [task for task in tasks if task.outcome not in ("ok", "skip")]
     skips = [f"SKIP {task.name}: {what}" for task in tasks for what in task.skips]
@@ -128,6 +144,7 @@ def run(tasks, jobs):
         print(line)
     for task in failed:
         print(f"FAIL {task.name}", *task.reasons, sep="\n    ")
-    print(f"in all: {time.monotonic() - begun:.0f}s wall, {cpu_seconds:.0f}s cpu")
+    print(f"in all: {sum(task.cases for task in tasks)} cases, {time.monotonic() - begun:.0f}s wall, "
+          f"{cpu_seconds:.0f}s cpu" + (f"; each test's time is in {times}" if times else ""))
     print(f"{passed} passed, {len(failed)} failed, {len(skips)} skipped")
     return 0 if (passed or skips) and not failed else 1

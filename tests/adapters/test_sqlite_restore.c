@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* adapters/sqlite restores archives of format 1, counts identical rows, and notices a replaced
  * file.
  */

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan threads=src/api/server.c */
 /* The promises of the API's door: who may enter, what is too much, what is malformed, and that none
  * of it disturbs the others. */
 #include "api/api_help.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan threads=src/api/grpc_server.c */
 /* The promises of gRPC over a real connection: messages become the same calls as in REST, answers
  * their messages, failures their statuses; tokens, gzip, limits and an orderly end. */
 #include "api/api_help.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* Redis values as rows, for what the servers of the other tests cannot produce. */
 #include "base/instant.h"
 #include "support/asserts.h"

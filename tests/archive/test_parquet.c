@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* Parquet's conversions, on values that no database writes, and when memory is short. Other readers
- * judge whole files in e2e/test_export_readers.py. */
+ * judge whole files in e2e/archive/test_export_readers.py. */
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick plain asan */
 /* The promises of base/: each test is named for one. */
 #include <errno.h>
 #include <setjmp.h>

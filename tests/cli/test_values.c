@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* Values as people write them: units, dates, zones, saved text, and the names of options. */
 #include <setjmp.h>
 #include <stdarg.h>

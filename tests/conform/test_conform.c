@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: slow mysql */
 /* Runs the one list of promises on every store adapter this build has.
  * Usage: test_conform [PART OF A FIXTURE'S NAME] */
 #include <stdio.h>

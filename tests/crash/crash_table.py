@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: soak-only=test_table,test_fleet slow short='--matrix small' parts=10
+# labels: long='--matrix full --part {part} --seed {seed}'
 """Let something go wrong at every step of making, moving and dropping sharded tables, while writers
 write; go on; compare.
 
@@ -22,7 +24,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e/tables"), str(HERE.parent / "support")]
 from shard_nodes import KINDS, Nodes  # noqa: E402
 from table_faults import CHANGES, SMALL, SORTS, at_steps, by_sorts  # noqa: E402
 from table_faults import fault_of, inner_points, part_of, verbs_of  # noqa: E402

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: soak-only=test_manticore_store,test_plan_manticore slow short='--matrix small' parts=8
+# labels: long='--matrix full --part {part} --seed {seed}'
 """Let something go wrong at every step of making, moving and dropping Manticore's sharded tables,
 while writers write through the wrappers; go on; compare. On stand-ins.
 
@@ -23,7 +25,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "e2e"), str(HERE.parent / "support")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "e2e/tables"), str(HERE.parent / "support")]
 from table_faults import by_sorts, part_of  # noqa: E402
 from table_manticore_care import take_aside  # noqa: E402
 from table_manticore_lib import Case, Nodes  # noqa: E402

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* Filters as mongosh writes them. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,8 @@
 # shellcheck shell=sh
 build=$(cd "${1:-build/test}" && pwd)
 drover=$build/drover
-support=$(cd "$(dirname "$0")/../support" && pwd)
+support=$(cd "$(dirname "$0")" && pwd)
+support=${support%/tests/*}/tests/support
 top=$(mktemp -d)
 pids=
 # The number of a process that has ended may be another's by now. Ours are children, or carry this variable.

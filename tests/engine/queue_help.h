@@ -66,7 +66,7 @@ static DR_UNUSED void remove_folder(const char *dir)
 }
 
 /* With $DROVER_TEST_STATE the queues are in that PostgreSQL database, each in a schema named after
- * its folder. tests/e2e/test_shared_state.py sets it. */
+ * its folder. tests/e2e/daemon/test_shared_state.py sets it. */
 static DR_UNUSED bool is_on_postgres(void)
 {
     return getenv("DROVER_TEST_STATE") != NULL;

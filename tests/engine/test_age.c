@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* Ages: their calendar, their zones, and whether an edit can select more. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* When an archive expires, and what failures do to manifests, health checks and expiry.
- * tests/e2e/test_archive.sh covers the rest of engine/custody. */
+ * tests/e2e/archive/test_archive.sh covers the rest of engine/custody. */
 #include "engine/queue_help.h"
 
 #include "archive/writer/writer.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* A rollback that runs again: on request, after a failover, and with new options or a new URL. */
 #include <sys/wait.h>
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* What a scan predicts after a tenth of its keys, against a simulated clock. */
 #include <setjmp.h>
 #include <stdarg.h>

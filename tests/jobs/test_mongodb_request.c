@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick slow */
 /* The promises of the request kind "mongodb.drop". */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* The promises of the request kind "sql.purge". */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: quick */
 /* The promises of sql/text/sqltext.h: what may stand in parentheses in a statement. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Writes and reads the storage folders of stopped Qdrant peers, without segments.
 
-e2e/test_qdrant_promote.py compares them with those of real peers when `qdrant` is on PATH."""
+e2e/qdrant/test_qdrant_promote.py compares them with those of real peers when `qdrant` is on PATH."""
 import json
 import struct
 

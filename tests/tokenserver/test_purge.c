@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: mysql */
 /* What a purge takes and what it leaves, on both databases: each test is named for one promise. */
 #include "tokenserver/purge_help.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: plain slow idle mysql */
 /* What a purge does when nodes, the database, memory or its own process fail, on both databases:
  * each test is named for one promise. */
 #include "tokenserver/purge_help.h"

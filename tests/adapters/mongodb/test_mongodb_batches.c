@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: slow */
 /* How batches are made cheap: spans of keys, open cursors, and few commands. */
 #include "adapters/mongodb/walk_help.h"
 

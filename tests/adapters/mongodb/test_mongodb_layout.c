@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: slow */
 /* Metadata of a cluster: chunks, epochs, moves, connections. */
 #include "adapters/mongodb/survey_help.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: valkey */
 /* The size of round trips, on made-up timings, and noticing other clients, on a real server. */
 #include "adapters/redis/redis_help.h"
 #include "adapters/redis/redis_private.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: valkey */
 /* The Redis adapter against real stand-alone servers. */
 #include "adapters/redis/redis_help.h"
 

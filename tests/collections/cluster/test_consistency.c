@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan threads=src/collections/cluster/cluster.c */
 /* Read consistency, write ordering and partial updates over three replicas. */
 #include "collections/cluster/cluster_help.h"
 

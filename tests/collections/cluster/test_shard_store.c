@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan threads=src/collections/cluster/cluster.c */
 /* The promises of a shard's rows, kept by every kind of store: the same list runs on files, on a
  * real MariaDB and on a real PostgreSQL. */
 #include "collections/cluster/shard_store_help.h"

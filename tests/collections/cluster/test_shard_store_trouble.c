@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: threads */
 /* What only a database does to a peer's points: being killed, being away, being somebody else's,
  * being emptied; and what a peer says about its store. */
 #include <signal.h>

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs a job of each kind, and checks that the schema describes every key. test_schemas.py compares the keys."""
+"""Runs a job of each kind, and checks that the schema describes every key. test_json_schemas.py compares the keys."""
 import json
 import re
 import shlex
@@ -37,7 +37,7 @@ JOBS = {
     "table.exec": {"table": "carts", "do": "ALTER TABLE {shard} ADD COLUMN total INT",
                    "undo": "ALTER TABLE {shard} DROP COLUMN total"},
     "table.drop": {"table": "carts", "hold_s": 0}}
-# For test_schemas.py: a job of each kind that has no example on the page.
+# For test_json_schemas.py: a job of each kind that has no example on the page.
 WITHOUT_EXAMPLE = {**JOBS, "table.hold": {"table": "t", "hold_s": 0}, "table.adopt": {"table": "t"},
                    "table.distribute": {"table": "t", "url": "mysql://a/b", "nodes": ["mysql://c/d"], "shards": 2},
                    "mongodb.mask": {"store": "mongodb://a", "database": "d", "tenant_field": "t", "tenant": 1,

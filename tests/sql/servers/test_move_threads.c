@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan mysql threads=src/engine/step/ahead.c threads=src/engine/step/move.c */
+/* labels: threads=src/engine/step/partition.c threads=src/engine/step/relay.c */
 /* A move writes its history table in a second thread while it deletes. A partition is read in one
  * while it is archived, and so are the batches for a bucket. A long purge deletes its next
  * batch in one. This runs under TSan. */

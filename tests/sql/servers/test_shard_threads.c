@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: tsan threads=src/shards/parallel.c threads=src/adapters/sql_server/shard_digest.c */
 /* Copying and comparing with several targets, each in a thread of its own. This program is kept
  * short because ThreadSanitizer runs it too. */
 #include "shards/layout.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: mysql */
 /* The adapter's own promises: what filters mean on typed columns, what surveys and plans say, what
  * is refused, commands, brakes. The promises of every store are in tests/conform. */
 #include <sys/socket.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: mysql */
 /* Values through sql/db on both servers: every column type comes out as promised and goes back
  * exactly; parameters, statements, addresses. Troubles are in test_sqldb_trouble.c. */
 #include "sql/servers/sql_help.h"

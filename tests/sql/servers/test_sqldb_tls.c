@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: mysql */
 /* sql/db over TLS: what each mode accepts, and that an encrypted connection behaves like a
  * plain one. The certificates are made here. */
 #include "sql/servers/sql_help.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: mysql */
 /* Troubles of sql/db on both servers: what each failure is called, what is left of the
  * transaction, when it connects again, and that no message gives a password away. */
 #include <pthread.h>

@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The variants of drover that the tests build, and the environment in which builds and tests run."""
+import compileall
+import os
+import shlex
+import shutil
+import sys
+from pathlib import Path
+
+from runner import Task
+
+CORES = len(os.sched_getaffinity(0))
+
+# Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
+VARIANTS = {
+    "plain": ("build/test", "-O2", []),
+    "asan": ("build/asan", "-O1", ["-DDROVER_SANITIZE=address"]),
+    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread"]),
+    "coverage": ("build/coverage", "-O0 --coverage", []),
+}
+
+
+def link(name, target):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).unlink(missing_ok=True)
+    Path(name).symlink_to(target)
+
+
+def prepare_programs():
+    """Start-up is much of the tests' time. A version manager's Python takes several times as long as the system's."""
+    for folder, _, _ in VARIANTS.values():
+        link(f"{folder}/as-installed/drover", "../installed/bin/drover")
+        link(f"{folder}/as-installed/drover-sample", "../drover-sample")
+    link("build/python/python3", shutil.which("python3", path=os.defpath) or sys.executable)
+    compileall.compile_dir("tests", quiet=1)
+
+
+def set_environment(templates):
+    os.environ.update(
+        CMAKE_GENERATOR="Ninja",
+        CMAKE_BUILD_PARALLEL_LEVEL="1",  # for tests that build something themselves
+        GCOV_ERROR_FILE=os.devnull,  # programs that run as another user cannot write their counts
+        MONGOC_DISABLE_SHM="1",  # killed programs would leave libmongoc's segments in /dev/shm
+        PATH=f"{os.path.abspath('build/python')}:{os.environ['PATH']}",
+        SQL_SERVER_QUICK_LOGIN="1",
+        SQL_SERVER_TEMPLATES=os.path.abspath(templates))
+    if shutil.which("ccache"):
+        os.environ.update(CMAKE_C_COMPILER_LAUNCHER="ccache", CCACHE_BASEDIR=os.getcwd(), CCACHE_NOHASHDIR="1",
+                          CCACHE_DEPEND="1", CCACHE_SLOPPINESS="pch_defines,time_macros")
+
+
+def cmake_flags(variant):
+    _, compiler, options = VARIANTS[variant]
+    # As a PIE, a program under ASan would spend a third of its start on half a million relocations.
+    linker = "-fuse-ld=mold" + " -no-pie" * (variant == "asan")
+    return ["-DDROVER_FAULTS=ON", "-DDROVER_WERROR=ON", f"-DCMAKE_C_FLAGS_RELWITHDEBINFO={compiler} -g1",
+            f"-DCMAKE_EXE_LINKER_FLAGS={linker}", *options]
+
+
+def build(name, variant, targets):
+    """Builds take what the tests leave of the processor."""
+    folder = VARIANTS[variant][0]
+    commands = (["cmake", "-S", ".", "-B", folder, "-DDROVER_TESTS=ON", *cmake_flags(variant)],
+                ["cmake", "--build", folder, "-j", str(CORES), "--target", "drover", "drover-sample", *targets])
+    return Task(f"build {name}", ["nice", "sh", "-c", " && ".join(map(shlex.join, commands))], is_test=False)
+
+
+def fetch_npm_clients():
+    """Tests have no network: they install their clients from npm's cache, which this fills."""
+    locks = " ".join(lock for lock in map(str, sorted(Path("tests/e2e").rglob("package-lock.json")))
+                     if "node_modules" not in lock)
+    return Task("fetch npm clients",
+                ["sh", "-c", f"mkdir -p build/npm && cd build/npm && for lock in {locks}; do "
+                 "cp ../../${lock%/*}/package*.json . && "
+                 "timeout 300 npm ci --ignore-scripts --no-audit --no-fund --prefer-offline || exit; done"],
+                is_test=False)

@@ -1,0 +1,11 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: slow long
+"""The data folders and interfaces of every release keep working: test_released.py [BUILD] [--long | PREFIX...]"""
+import sys
+
+import paths  # noqa: F401
+import released
+from harness import DROVER
+
+sys.exit(released.main("check", DROVER, sys.argv[2:]))
