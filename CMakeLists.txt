@@ -4,6 +4,8 @@ cmake_minimum_required(VERSION 3.25)
 file(STRINGS src/base/version.h VERSION_LINE REGEX "^#define DROVER_VERSION ")
 string(REGEX MATCH "[0-9.]+" VERSION_NUMBER "${VERSION_LINE}")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/base/version.h)
+# Line numbers are enough for a backtrace, and compile a fifth faster. A Debug build also describes the variables.
+set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1" CACHE STRING "The compiler's options for the default build type")
 project(drover VERSION ${VERSION_NUMBER} LANGUAGES C)
 
 option(DROVER_STORE_SQLITE "Store adapter for SQLite files" ON)
@@ -38,11 +40,14 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELWITHDEBINFO "${CMAKE_C_FLAGS_RELWITHDEBINFO}")
 string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_RELEASE "${CMAKE_C_FLAGS_RELEASE}")
 
-# Bounded messages are cut on purpose; that is what snprintf is for.
-add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Wvla -Wformat=2 -Wno-format-nonliteral
-                    -Wno-unused-parameter -fstack-protector-strong)
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    add_compile_options(-Wno-format-truncation)
+add_compile_options(-pipe -fstack-protector-strong)
+# The search for warnings takes a tenth of the build, so only builds for work on the code pay for it.
+if(DROVER_WERROR OR DROVER_TESTS OR DROVER_FUZZ OR CMAKE_BUILD_TYPE STREQUAL "Debug")
+    add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Wvla -Wformat=2 -Wno-format-nonliteral
+                        -Wno-unused-parameter)
+    if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+        add_compile_options(-Wno-format-truncation) # bounded messages are cut on purpose
+    endif()
 endif()
 if(DROVER_WERROR)
     add_compile_options(-Werror)
@@ -114,6 +119,11 @@ set_target_properties(libdrover PROPERTIES OUTPUT_NAME drover)
 target_include_directories(libdrover PUBLIC src)
 target_compile_definitions(libdrover PUBLIC _GNU_SOURCE _FILE_OFFSET_BITS=64 $<$<BOOL:${DROVER_FAULTS}>:DROVER_FAULTS>
     INTERFACE ${DROVER_PARTS})
+# The same objects also make the modules, and a precompiled header suits only objects that have its options.
+target_compile_options(libdrover PRIVATE -fPIC -fno-semantic-interposition)
+# Nearly every file reads these. `make check` compiles without them, and so finds a missing #include.
+target_precompile_headers(libdrover PRIVATE <assert.h> <ctype.h> <errno.h> <inttypes.h> <pthread.h> <stdio.h> <stdlib.h>
+    <string.h> <unistd.h> <base/clock.h> <base/json.h> <base/str.h>)
 target_link_libraries(libdrover INTERFACE libraries PUBLIC Threads::Threads m)
 
 add_executable(drover src/drover/main.c)

@@ -14,7 +14,6 @@ macro(module switch name package pattern)
         list(FILTER sources INCLUDE REGEX "${pattern}")
         list(REMOVE_ITEM sources src/tokenserver/options.c) # read before its module is loaded
         list(REMOVE_ITEM CORE_SOURCES ${sources})
-        set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS -fPIC -fno-semantic-interposition)
         list(TRANSFORM sources REPLACE "^.*/api_proto/" "api_proto/")
         list(JOIN sources "|" objects)
         list(APPEND MODULE_OBJECTS ${objects})

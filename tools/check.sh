@@ -44,7 +44,7 @@ lint_scripts() {
 }
 configure() {
     cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
-        -DDROVER_BENCH=ON >/dev/null || exit 1
+        -DDROVER_BENCH=ON -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON >/dev/null || exit 1
     cmake --build build/check --target generated_sources >/dev/null || exit 1 # headers clang-tidy has to see
 }
 if [ "${1:-}" = --deep ]; then
