@@ -1,17 +1,21 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Install the Debian packages a task needs: `tools/deps.sh build [test] [check] [demo] [bench]`.
-# Says nothing and touches nothing when all of them are there.
-# For `build` alone, the libraries of optional parts may stay missing. Without apt it checks only for
-# programs, and CMake names the missing libraries.
+# Installs the Debian packages that tasks need: deps.sh TASK...
+# The tasks are build, demo, test, test-all, check, package and bench.
+#
+# Says nothing and touches nothing when all packages are there. On a terminal, it asks before it uses sudo, so
+# name all tasks in one call. For `build` and `demo`, the libraries of optional parts may stay missing. Without apt
+# it checks only for programs, and CMake names the missing libraries.
 set -eu
 want=""
 optional=""
 libraries="libhiredis-dev libmicrohttpd-dev libmongoc-dev libssl-dev libmariadb-dev libpq-dev libcurl4-openssl-dev libexpat1-dev libraft-dev libuv1-dev libgrpc-dev libprotobuf-c-dev protobuf-c-compiler"
+for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml python3-jsonschema redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
 for task in "$@"; do
     case "$task" in
     build) want="$want gcc libc6-dev make cmake pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
-    test) want="$want git ccache debootstrap zsh fish ninja-build mold libfaketime libcmocka-dev clang libclang-rt-dev sqlite3 jq python3 redis-server redis-tools curl mariadb-server mariadb-plugin-spider mariadb-client postgresql postgresql-client nodejs npm openssl iproute2 nutcracker pgbouncer sysbench python3-yaml python3-jsonschema python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
+    test) want="$want $for_tests" ;;
+    test-all) want="$want $for_tests ccache debootstrap zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
     check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
     package) want="$want dpkg-dev patchelf" ;;
     demo) want="$want sqlite3" ;;
@@ -20,13 +24,16 @@ for task in "$@"; do
     esac
 done
 case " $* " in
-" build ") optional=$libraries ;;
+" build " | " build demo " | " demo build ") optional=$libraries ;;
 *" build "*) want="$want $libraries" ;;
 esac
 
-# Prints those of the packages that are not installed.
+# Prints those of the packages that are not installed, each once.
 find_missing() {
+    seen=""
     for package in "$@"; do
+        case "$seen " in *" $package "*) continue ;; esac
+        seen="$seen $package"
         state=$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null || true)
         # The makers of Node.js ship npm inside their own package, which Debian's npm cannot stand beside.
         if [ "$package" = npm ] && command -v npm >/dev/null; then state=installed; fi
@@ -45,15 +52,27 @@ need_program() {
     code=1
 }
 
+# Without a terminal, the answer is yes. With one, it is no unless the user types y or yes.
+may_use_sudo() {
+    [ -t 0 ] || return 0
+    question="${missing:+These packages are needed:$missing
+}${optional:+These packages are optional:$optional
+}Install them with sudo apt-get? [y/N] "
+    if [ -t 2 ]; then printf %s "$question" >&2; else printf %s "$question" >/dev/tty || return 1; fi
+    read -r answer || { echo >&2; return 1; }
+    case $answer in [Yy] | [Yy][Ee][Ss]) ;; *) return 1 ;; esac
+}
+
 become_root() {
     sudo=""
     [ "$(id -u)" != 0 ] || return 0
     sudo=sudo
-    command -v sudo >/dev/null && sudo apt-get --version >/dev/null
+    command -v sudo >/dev/null && may_use_sudo && sudo apt-get --version >/dev/null
 }
 
+# sudo drops DEBIAN_FRONTEND. With no input, a package cannot wait for the answer to a question in the log.
 apt_install() {
-    $sudo apt-get install -y --no-install-recommends "$@" >>"$log" 2>&1
+    $sudo apt-get install -y --no-install-recommends "$@" </dev/null >>"$log" 2>&1
 }
 
 # One package that apt does not have would fail them all, so the second attempt takes them one by one.
@@ -75,7 +94,7 @@ if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
     exit "$code"
 fi
 
-# Optional packages that could not be installed. They are tried again after a day, or after `make clean`.
+# Optional packages that were declined or failed. They are tried again after a day, or after `make clean`.
 given_up=${DEPS_FOLDER:-build}/not-installed.txt
 # shellcheck disable=SC2086
 missing=$(find_missing $want) optional=$(find_missing $optional)
@@ -97,14 +116,15 @@ if become_root; then
         exit 1
     fi
     [ -z "$optional" ] || install_optional $optional
-elif [ -n "$missing" ]; then
-    echo "deps.sh: as root: apt-get install --no-install-recommends$missing$optional" >&2
-    exit 1
+else
+    echo "deps.sh: to install the missing packages, run as root:" >&2
+    echo "    apt-get update && apt-get install --no-install-recommends$missing$optional" >&2
+    [ -z "$missing" ] || exit 1
 fi
 # shellcheck disable=SC2086
 optional=$(find_missing $optional)
 if [ -n "$optional" ]; then
-    echo "deps.sh: could not install these optional packages:$optional" >&2
+    echo "deps.sh: going on without these optional packages:$optional" >&2
     # shellcheck disable=SC2086
     (mkdir -p "${given_up%/*}" && printf '%s\n' $optional >"$given_up") 2>/dev/null || true
 fi
