@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# `make check`: formatter, layers, style, scripts, cppcheck, clang-tidy. Names each and stops at none, so that
-# one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
+# `make check`: formatter, layers, style, scripts, workflows, cppcheck, clang-tidy. Names each and stops at none,
+# so that one run shows everything. clang-tidy's search for paths is nearly all of its time: it looks at a
 # sixteenth of the states it would look at by itself.
 #
 # `check.sh --deep K/N` runs only clang-tidy, with all its states, on the K-th of N parts of the files (`make soak`).
@@ -42,6 +42,17 @@ lint_scripts() {
     on_files '\.sh$|^\.ci/run$' shellcheck --severity=warning --format=gcc || result=1
     return "$result"
 }
+lint_workflows() {
+    echo "$files" | grep -q '^\.github/workflows/' || return 0
+    if ! program=$(command -v actionlint); then
+        tests/support/conda.sh install actionlint
+        if ! program=$(tests/support/conda.sh bin actionlint)/actionlint; then
+            echo "check: the workflows were not checked; put actionlint or micromamba on PATH"
+            return 0
+        fi
+    fi
+    on_files '^\.github/workflows/.*\.ya?ml$' "$program"
+}
 configure() {
     cmake -S . -B build/check -DCMAKE_C_COMPILER=clang -DDROVER_TESTS=ON -DDROVER_FAULTS=ON \
         -DDROVER_BENCH=ON >/dev/null || exit 1
@@ -59,6 +70,7 @@ run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run style tools/check_style.sh
 run scripts lint_scripts
+run workflows lint_workflows
 run sentences tools/check_sentences.py
 configure
 run cppcheck on_files '^src/.*\.c$' cppcheck --quiet --std=c11 --error-exitcode=1 --inline-suppr \

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The servers and tools that Debian 12 does not have, from conda-forge.
 #
-#   conda.sh install             installs the missing ones, or does nothing without micromamba
+#   conda.sh install [NAME...]   installs the missing ones, by default all, or does nothing without micromamba
 #   conda.sh bin NAME            prints the folder of its programs, or else why there is none, and fails
 #
 # They are kept in $DROVER_TEST_SERVERS, by default ~/.cache/drover/servers. DROVER_TEST_NAME_BIN, such as
@@ -16,7 +16,8 @@ mongo-tools mongo-tools=100
 mysql mysql-server=8.4 mysql-client=8.4
 valkey valkey-server=9
 duckdb duckdb-cli=1.5
-seaweedfs seaweedfs=4.18'
+seaweedfs seaweedfs=4.18
+actionlint actionlint=1.7'
 
 look_up() { # NAME: sets $packages, $prefix and $given
     packages=$(echo "$table" | sed -n "s/^$1 //p")
@@ -45,7 +46,9 @@ install)
     mkdir -p "$cache"
     exec 9>"$cache/lock"
     flock 9
-    for name in $(echo "$table" | cut -d ' ' -f 1); do install_one "$name"; done
+    shift
+    names=${*:-$(echo "$table" | cut -d ' ' -f 1)}
+    for name in $names; do install_one "$name"; done
     ;;
 bin)
     look_up "${2:-}"
