@@ -6,7 +6,8 @@ import re
 import shlex
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PATHS = {"README": ROOT / "README.md", "manual": ROOT / "src/cli/examples.txt",
+PATHS = {**{name: ROOT / f"{name}.md" for name in ("README", "CONTRIBUTING", "SECURITY")},
+         "manual": ROOT / "src/cli/examples.txt",
          **{path.stem.replace("README", "index"): path for path in sorted(ROOT.glob("docs/**/*.md"))}}
 OPENAPI = ROOT / "docs/openapi.json"
 FENCE = re.compile(r"^```([^\n]*)\n(.*?)^```$", re.M | re.S)

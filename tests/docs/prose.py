@@ -5,7 +5,7 @@ import subprocess
 
 from page import PATHS, ROOT, Page, code_in
 
-README_WORDS_MAX = 700
+README_WORDS_MAX = 600
 MANUAL_WORDS_MAX = 40_000
 
 
