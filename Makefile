@@ -6,10 +6,12 @@ CMAKE_FLAGS ?=
 prefix ?= $(PREFIX)
 MAKEFLAGS += --no-print-directory
 
-.PHONY: all deps demo quick test coverage check format bench fuzz soak clean installed install package portable
+.PHONY: all deps demo quick test test-all coverage check format bench fuzz soak clean installed install package portable
 
+# Ninja starts the compiler with less overhead than make. A folder keeps the generator that it was made with.
 all: deps
-	@cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
+	@$$(command -v ninja >/dev/null && echo env CMAKE_GENERATOR=$${CMAKE_GENERATOR:-Ninja}) \
+		cmake -S . -B $(B) $(CMAKE_FLAGS) >/dev/null
 	@cmake --build $(B) -j $(JOBS) --target drover
 	@cat $(B)/left-out.txt >&2
 
@@ -31,8 +33,9 @@ portable: installed
 	@tools/deps.sh package
 	@packaging/portable.sh $(B) $(B)/packages
 
-demo: all
-	@tools/deps.sh demo
+demo:
+	@DEPS_FOLDER=$(B) tools/deps.sh build demo
+	@$(MAKE) all
 	@cmake --build $(B) -j $(JOBS) --target drover-sample
 	@tests/e2e/demo.sh $(B)
 
@@ -42,11 +45,15 @@ quick:
 	@tools/check.sh --changed $(BASE)
 	@tests/run.sh quick
 
-# ONLY=PATTERN chooses tests.
+# ONLY=PATTERN chooses tests, here and in test-all.
 test:
-	@tools/deps.sh build test package
+	@tools/deps.sh build test
+	@tests/run.sh core $(if $(ONLY),'$(ONLY)')
+
+test-all:
+	@tools/deps.sh build test-all package
 	@tests/support/conda.sh install
-	@tests/run.sh $(if $(ONLY),'$(ONLY)')
+	@tests/run.sh all $(if $(ONLY),'$(ONLY)')
 
 check:
 	@tools/deps.sh build test check
@@ -56,7 +63,7 @@ format:
 	@clang-format -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
 
 bench:
-	@tools/deps.sh build test bench
+	@tools/deps.sh build test-all bench
 	@bench/run.sh
 
 fuzz:
@@ -66,14 +73,14 @@ fuzz:
 # SLICE=NAME runs one slice, and SLICE=list names them.
 soak:
 ifneq ($(SLICE),list)
-	@tools/deps.sh build test demo check package
+	@tools/deps.sh build test-all demo check package
 	@tests/support/conda.sh install
 endif
 	@tests/run.sh soak $(if $(SLICE),--slice $(SLICE))
 	$(if $(SLICE),,@$(MAKE) coverage)
 
 coverage:
-	@tools/deps.sh build test
+	@tools/deps.sh build test-all
 	@tests/support/conda.sh install
 	@find build/coverage -name '*.gcda' -delete 2>/dev/null || true
 	@tests/run.sh coverage $(ONLY); code=$$?; tools/coverage.py build/coverage && exit $$code

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core once
+# labels: core no-build
 """tools/deps.sh asks on a terminal before it uses sudo: test_deps.py [BUILD] [NAME...]
 
 PATH has only stand-ins for id, sudo, apt-get and dpkg-query, and a few plain tools, so nothing is installed."""
