@@ -122,8 +122,8 @@ target_compile_definitions(libdrover PUBLIC _GNU_SOURCE _FILE_OFFSET_BITS=64 $<$
 # The same objects also make the modules, and a precompiled header suits only objects that have its options.
 target_compile_options(libdrover PRIVATE -fPIC -fno-semantic-interposition)
 # Nearly every file reads these. `make check` compiles without them, and so finds a missing #include.
-target_precompile_headers(libdrover PRIVATE <assert.h> <ctype.h> <errno.h> <inttypes.h> <pthread.h> <stdio.h> <stdlib.h>
-    <string.h> <unistd.h> <base/clock.h> <base/json.h> <base/str.h>)
+target_precompile_headers(libdrover PRIVATE <inttypes.h> <pthread.h> <stdio.h> <stdlib.h> <string.h>
+    <base/clock.h> <base/json.h> <base/str.h>)
 target_link_libraries(libdrover INTERFACE libraries PUBLIC Threads::Threads m)
 
 add_executable(drover src/drover/main.c)
