@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* adapters/sqlite restores archives of format 1, counts identical rows, and notices a replaced
  * file.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of adapters/sqlite for requests of kind sql.purge: expressions, keys, evidence, and
  * whole tables. */
 #include "adapters/sqlite_store_help.h"

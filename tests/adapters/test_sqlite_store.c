@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of adapters/sqlite that are its own: rows come back bit for bit, what changed is
  * left alone, failures are told apart. tests/conform has what all stores share. */
 #include "adapters/sqlite_store_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Walks of adapters/sqlite on random rows: chunks hold what dr_bound_compare says, filters select
  * what dr_filter_match says, whatever types, affinities, collations and indexes the table has. */
 #include "adapters/sqlite_store_help.h"

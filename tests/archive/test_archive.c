@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of archive/: what was acknowledged is read back exactly, a put that fails or dies
  * leaves no trace. Each test is named for one; damage has a file of its own. */
 #include <sys/wait.h>

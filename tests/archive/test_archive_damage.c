@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of archive/ on damage and mix-ups, in both formats: damage costs only what it hits,
  * nothing but a torn tail is cut off, and another operation's segment is left alone. */
 #include "archive/archive_sample.h"

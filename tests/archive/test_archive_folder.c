@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The local folder passes the suite for repositories. */
 #include "archive/archive_sample.h"
 #include "archive/repository_suite.h"

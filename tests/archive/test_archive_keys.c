@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Redis values as rows, for what the servers of the other tests cannot produce. */
 #include "base/instant.h"
 #include "support/asserts.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of archive/rows/rows.h on archives that are written here: what is given, how filters
  * and keys are typed, which frames are read, and what damage costs. JSON is written with single
  * quotes.

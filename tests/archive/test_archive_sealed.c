@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Encrypted segments keep the promises of plain ones: damage costs only what it hits, a torn tail
  * is cut off, and a failed allocation is never taken for damage or for a wrong key. */
 #include "archive/archive_sample.h"

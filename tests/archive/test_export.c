@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The forms of exported values and the names of files, also for archives that no database wrote. */
 #include <float.h>
 #include <math.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Parquet's conversions, on values that no database writes, and when memory is short. Other readers
  * judge whole files in e2e/archive/test_export_readers.py. */
 #include <math.h>

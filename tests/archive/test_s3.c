@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The S3 client and its repository on a real server, SeaweedFS. */
 #include <pthread.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick plain asan */
+/* labels: core quick */
 /* The promises of base/: each test is named for one. */
 #include <errno.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of base/json and base/sql: each test is named for one. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of base/file and base/fault: each test is named for one. */
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Passwords are hidden in URLs and messages, however malformed, and other text stays as it is. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of base/cron.h, against a model that watches libc's clock minute by minute. */
 #include <stdlib.h>
 #include <time.h>

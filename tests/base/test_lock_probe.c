@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* A process that only looks whether a data folder is owned must not keep its owner out. */
 #include <fcntl.h>
 #include <pthread.h>

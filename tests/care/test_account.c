@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick threads */
+/* labels: core quick threads */
 /* What an account of an operation promises: rows by collection and node, true counts, statuses that
  * say no more than is known, a deterministic order, flat memory. */
 #include "engine/queue_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/care/schedule.c */
+/* labels: core quick tsan threads=src/care/schedule.c */
 /* The promises of care/health.h about alerts and the schedule: when one fires, that it is said
  * once, again after a while and when it is over, and how it is said. */
 #include <arpa/inet.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Every key of a job has a decided mark, and the rows of one name agree. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/care/policy/runner.c */
+/* labels: core quick tsan threads=src/care/policy/runner.c */
 /* Which edits are wider, and that runners in several threads give a due time one run. */
 #include "base/backoff.h"
 #include "base/file.h"

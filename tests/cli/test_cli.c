@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick plain asan */
+/* labels: core quick */
 /* The promises of the command line that need no database: grammar, table, help, exit codes. */
 #include <setjmp.h>
 #include <stdarg.h>

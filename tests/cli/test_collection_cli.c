@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of `drover collection` and of the catalog's options of `drover serve`: requests over
  * HTTP to an API in this process, whose cluster only notes what it is asked; output, exit codes. */
 #include "api/api_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Values as people write them: units, dates, zones, saved text, and the names of options. */
 #include <setjmp.h>
 #include <stdarg.h>

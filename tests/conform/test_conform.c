@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: slow mysql */
+/* labels: core=!mongodb slow mysql */
 /* Runs the one list of promises on every store adapter this build has.
- * Usage: test_conform [PART OF A FIXTURE'S NAME] */
+ * Usage: test_conform [PART], for the fixtures whose names contain PART, or with !PART the others. */
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +11,12 @@ enum { TESTS_MAX = 128 };
 
 static const char *wanted = "";
 static bool is_server_missing;
+
+static bool is_wanted(const struct conform_fixture *f)
+{
+    bool is_negated = wanted[0] == '!';
+    return (strstr(f->name, wanted + is_negated) != NULL) != is_negated;
+}
 
 static bool applies(enum conform_need need, const struct conform_fixture *f)
 {
@@ -48,7 +54,7 @@ static int run_list(const char *what, const struct CMUnitTest *list, size_t list
     struct CMUnitTest test[TESTS_MAX];
     size_t count = 0;
     char name[96];
-    if (strstr(f->name, wanted) == NULL) {
+    if (!is_wanted(f)) {
         return 0;
     }
     assert_true(list_count <= TESTS_MAX);
@@ -74,7 +80,7 @@ static int run_promises(const struct conform_fixture *f)
 #ifdef DROVER_STORE_MONGODB
 static int run_on_mongodb(const struct conform_fixture *f)
 {
-    if (strstr(f->name, wanted) == NULL) {
+    if (!is_wanted(f)) {
         return 0;
     }
     is_server_missing = !conform_mongodb_start(f);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Filters as mongosh writes them. */
 #include <setjmp.h>
 #include <stdarg.h>

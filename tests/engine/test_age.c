@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Ages: their calendar, their zones, and whether an edit can select more. */
 #include <setjmp.h>
 #include <stdarg.h>

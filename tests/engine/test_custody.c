@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* When an archive expires, and what failures do to manifests, health checks and expiry.
  * tests/e2e/archive/test_archive.sh covers the rest of engine/custody. */
 #include "engine/queue_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* A kind that the engine has never heard of is parsed, planned and printed from its description. */
 #include "engine/plan/builder.h"
 #include "engine/plan_world.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of worker/ that need no store: batch sizes follow time, failures are judged by their
  * class, guards and rate limits count right. */
 #include <setjmp.h>

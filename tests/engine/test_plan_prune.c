@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promise of pruning: a chunk that can hold a match is never left out, checked against brute
  * force over random layouts, filters and rows of all types. */
 #include "engine/plan_world.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of what plan/ writes: the codec of a step's command, the table for people, the JSON.
  */
 #include "engine/plan_world.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick plain asan tsan threads=src/engine/queue/db/committer.c */
+/* labels: core quick tsan threads=src/engine/queue/db/committer.c */
 /* The promises of queue/ about putting, leasing and finishing. */
 #include <sys/resource.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The queue decides by fields, whatever the sentences say, and converts the sentences of older
  * versions once. */
 #include <signal.h>

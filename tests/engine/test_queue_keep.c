@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of queue/ about what stands beside the steps: archive, cleanup records, audit,
  * tuning, waiting reasons, versions, retention. */
 #include "engine/queue_help.h"

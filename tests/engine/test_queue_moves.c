@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of engine/queue/moves.c: each move of a step, and what an operation's status is. */
 #include "engine/queue_help.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Two processes open a new data folder at once, such as a run and the `explain` that watches it.
  * SQLite's trace callback lets the second one act just before a chosen statement of the first. */
 #include "engine/queue_help.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of queue/ about turning back: by itself, in part, not past the point of no return;
  * and what is remembered of it. */
 #include "engine/queue_help.h"

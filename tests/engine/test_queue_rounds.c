@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* A rollback that runs again: on request, after a failover, and with new options or a new URL. */
 #include <sys/wait.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick threads */
+/* labels: core quick threads */
 /* The queue against a model of it: random events on several operations, and after each of them
  * every step stands where the model says, the counts agree and no step has moved along an arrow
  * that the table does not have. In the end every operation can be brought to an end. A failure

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick plain threads */
+/* labels: core quick plain threads */
 /* The promises of queue/ when things go wrong: foreign and damaged files, a second process, commits
  * and allocations that fail, many threads at once. */
 #include <pthread.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of queue/ about wishes, rollback and quarantine. */
 #include "engine/queue_help.h"
 

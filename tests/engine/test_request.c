@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of request/: every key is read, every mistake names its place, guards say no. */
 #include <setjmp.h>
 #include <stdarg.h>

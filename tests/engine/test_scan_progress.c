@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* What a scan predicts after a tenth of its keys, against a simulated clock. */
 #include <setjmp.h>
 #include <stdarg.h>

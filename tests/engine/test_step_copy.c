@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Copy steps, and rollback commands that are looked at before they are run: a lease in the hand,
  * the fleet beneath. */
 #include "engine/step/step.h"

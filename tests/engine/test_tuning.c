@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of request/tuning: only what is named changes, mistakes name their place, quiet
  * windows cover exactly what they say. */
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* YAML and JSON documents: their values, their limits, and the place of a mistake. */
 #include <stdio.h>
 #include <string.h>

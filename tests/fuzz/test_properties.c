@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* Runs each harness on its seeds and on a fixed number of mutations: test_properties [NAME...]
  * SEED=N chooses other mutations, and TIMES=N makes N times as many. */
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of store/keyseq: which keys a description means, in which order, and what is left
  * alone. An independent generator here walks hour by hour with gmtime and writes every key. */
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of the plan kind "redis.purge-stats": which strategy, which steps on which server,
  * in which order, and what is refused. The test of memory comes first: it reads the process's peak.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of the request kind "redis.purge-stats". */
 #include <setjmp.h>
 #include <stdarg.h>

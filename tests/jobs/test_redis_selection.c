@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* For seeded random jobs, the generated keys and the keys that a scan matches are the same set,
  * and that set is what docs/guides/3scale.md promises. The model here uses the C library's calendar
  * and none of drover's. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Where the S3 client finds its endpoint and its credentials, and when it renews them. */
 #include "net/s3/s3_private.h"
 #include "net/s3_scripted.h"

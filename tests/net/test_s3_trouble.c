@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The S3 client against the replies that S3's documentation describes, and against broken ones. */
 #include "net/s3_scripted.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/engine/worker/pool.c */
+/* labels: core quick tsan threads=src/engine/worker/pool.c */
 /* The promises of the metrics: right text, bounded series, counting from many threads, no crash
  * when memory is short or nobody looks. */
 #include <pthread.h>

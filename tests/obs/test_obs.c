@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/engine/worker/pool.c */
+/* labels: core quick tsan threads=src/engine/worker/pool.c */
 /* The promises of obs/: each test is named for one. The log writes into a pipe's or file's
  * descriptor and gets its time from the test. */
 #include <math.h>

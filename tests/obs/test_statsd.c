@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/engine/worker/pool.c */
+/* labels: core quick tsan threads=src/engine/worker/pool.c */
 /* The promises of obs/statsd.h: each test is named for one. A real UDP socket listens. */
 #include <arpa/inet.h>
 #include <dlfcn.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* Speed and latency over time, on a made-up clock. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The types that sql/rows/create.h chooses, and that an archive's text never becomes SQL.
  */
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of sql/text/sqltext.h: what may stand in parentheses in a statement. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of store/command.h, also for the commands that version 0.1 stored. */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick tsan threads=src/tables/health/nodes.c */
+/* labels: core quick tsan threads=src/tables/health/nodes.c */
 /* The promises of care/health.h about looking, recovering and cleaning up. */
 #include "tables/health_help.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of the plans for Manticore's sharded tables: the golden rows of creation, and the
  * order that keeps every acknowledged write while copies move. */
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of request/ and plan/ about sharded tables of SQL stores. */
 #include <setjmp.h>
 #include <stdarg.h>

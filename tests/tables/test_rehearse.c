@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: quick */
+/* labels: core quick */
 /* The promises of tables/rehearse/rehearse.h, on real nodes and a real catalog: what was made is
  * gone at the end, a rollback command that leaves something behind is named, and nobody goes past
  * the point of no return. */

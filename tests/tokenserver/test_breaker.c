@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of tokenserver/breaker.h: each test is named for one. Time is a number here. */
 #include <setjmp.h>
 #include <stdarg.h>

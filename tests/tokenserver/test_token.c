@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of tokenserver/token.h: each test is named for one. The vectors come from an
  * independent implementation. */
 #include "tokenserver/node_help.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of applying entries: collections, aliases, shard keys, peers, and what no entry may
  * do. Replicas and resharding: test_replicas.c; promotion: test_promote.c. */
 #include "collections/catalog/catalog_world.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of snapshots: they come back as they were, damage is found, sizes are bounded, and
  * short memory loses nothing. */
 #include "collections/catalog/catalog_world.h"

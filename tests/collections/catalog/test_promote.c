@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of the promotion from auto to custom sharding. */
 #include "collections/catalog/catalog_world.h"
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* Thousands of random entries go to two peers: one keeps its state, the other is stopped and
  * started from its snapshot now and then. They must agree after each, and every state must be
  * sound. Seeds are fixed; DROVER_SEED=n runs another one. */

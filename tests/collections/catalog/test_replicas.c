@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of replicas, transfers, reshardings and the removal of peers. */
 #include "collections/catalog/catalog_world.h"
 

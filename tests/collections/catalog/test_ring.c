@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of collections/catalog/ids.h and collections/catalog/ring.h. The vectors are
  * published ones: data lie where these numbers say, so none of them may ever change. */
 #include <setjmp.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of routing: which shards a request goes to, with a key, without one, with several,
  * and during a resharding. */
 #include "collections/catalog/catalog_world.h"

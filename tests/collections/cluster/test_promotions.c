@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/collections/cluster/cluster.c */
+/* labels: core tsan threads=src/collections/cluster/cluster.c */
 /* The promises of cluster/ about what outlives a peer: the record of promotions, and copies that
  * hold what their source holds and nothing else. */
 #include <sys/stat.h>

@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# labels: core
 # Archives over time: the documented format, the manifest, health checks, expiry, and a queue.db from a backup.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: whole-build
+# labels: core whole-build
 # Guards: whatever would erase too much is refused with the reason, before anything is touched.
 set -u
 . "$(dirname "$0")/../lib.sh"

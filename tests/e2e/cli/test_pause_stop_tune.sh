@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# labels: core
 # Control from a second process while the first one runs: status, explain, tune, pause, resume, stop,
 # stop --now, rollback; two owners of one data folder are refused.
 set -u

@@ -17,12 +17,12 @@ run_on() { # run_on PROGRAM PART...: each part starts its servers from $program;
     done
 }
 
-# run_parts "ALL" "MAIN" [--long]: Redis gets all parts. Valkey gets the main ones, or all with --long.
+# run_parts "ALL" "MAIN" [--long | redis | valkey]: Redis gets all parts. Valkey gets the main ones, or all with --long.
 # DROVER_TEST_REDIS_SERVER names one server program, which then gets all parts alone.
 # shellcheck disable=SC2086
 run_parts() {
-    run_on "${DROVER_TEST_REDIS_SERVER:-redis-server}" $1
-    [ -z "${DROVER_TEST_REDIS_SERVER:-}" ] || return 0
+    [ "${3:-}" = valkey ] || run_on "${DROVER_TEST_REDIS_SERVER:-redis-server}" $1
+    [ "${3:-}" != redis ] && [ -z "${DROVER_TEST_REDIS_SERVER:-}" ] || return 0
     if [ "${3:-}" = --long ]; then on_valkey=$1; else on_valkey=$2; fi
     if valkey=$("$support/conda.sh" bin valkey); then
         run_on "$valkey/valkey-server" $on_valkey

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: long
+# labels: core='^redis.(keys_of|a_key_that|seven)' plain='^(?!redis.(keys_of|a_key_that|seven))' long
 """`drover redis purge` on Redis and Valkey; see support/redis_cases.py."""
 import itertools
 import json

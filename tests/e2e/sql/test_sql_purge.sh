@@ -1,17 +1,19 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# labels: slow long
+# labels: core='sqlite mariadb postgres' plain='mysql pgbouncer-session pgbouncer-transaction' slow long
 # Rows of one table, by an expression, in SQLite and in real MariaDB, MySQL and PostgreSQL servers: what
 # must survive survives, kill -9 loses nothing, undo brings back every byte, what must be refused is
 # refused, a dropped table comes back while it is held, an unreachable replica makes it wait.
 # Through PgBouncer only the purge, the kill and the rollback run; with --long all cases do.
+# Usage: test_sql_purge.sh BUILD [--long | KIND...]
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../lib.sh"
 server="bash $support/sql_server.sh"
 pass_word='dr@ver:1/2%'
 secret='dr%40ver%3A1%2F2%25'
-if [ "${2:-}" = --long ]; then rows=20000; else rows=5000; fi
+[ $# = 0 ] || shift
+if [ "${1:-}" = --long ]; then rows=20000 long=$1 kinds=; else rows=5000 long='' kinds=$*; fi
 matching=$((rows * 2 / 5)) # e < 40 of e = id % 100
 started=
 chmod 711 "$top" # servers run as another user
@@ -264,8 +266,8 @@ suite() { # suite KIND CASE...
 everywhere="purge_killed_and_undone by_filter truncated drop_and_hold" # the last one drops the table
 on_servers="refusals waits_for_replica keyless_allowed $everywhere"
 # shellcheck disable=SC2086
-for k in ${DROVER_SQL_DIALECTS:-sqlite mariadb mysql postgres pgbouncer-session pgbouncer-transaction}; do
-    case $k${2:-} in
+for k in ${kinds:-sqlite mariadb mysql postgres pgbouncer-session pgbouncer-transaction}; do
+    case $k$long in
     sqlite*) suite "$k" refusals $everywhere ;;
     pgbouncer-session | pgbouncer-transaction) suite "$k" purge_killed_and_undone ;;
     *) suite "$k" $on_servers ;;

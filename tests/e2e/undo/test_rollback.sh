@@ -1,5 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
+# labels: core
 # The rollback as its users meet it, on SQLite: the four counts and their list, running it again, later operations,
 # the dry run, the options after a migration, a new address, kills, and the same over HTTP.
 set -u

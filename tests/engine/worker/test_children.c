@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/engine/worker/pool.c */
+/* labels: core tsan threads=src/engine/worker/pool.c */
 /* Operations with children, run by the whole pool on stores in memory. */
 #include "engine/expiry/expiry.h"
 #include "engine/job/children.h"

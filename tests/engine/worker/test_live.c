@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/engine/worker/pool.c */
+/* labels: core tsan threads=src/engine/worker/pool.c */
 /* Erase and verify steps while an application writes: everything selected at the plan's moment
  * goes, later writes are reported, and the walk ends. */
 #include "engine/worker/step_hand.h"

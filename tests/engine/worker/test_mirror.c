@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: tsan threads=src/care/mirror.c */
+/* labels: core tsan threads=src/care/mirror.c */
 /* What the mirror promises: status records follow the queue, the final ones in any case, however
  * often the store or the process fails; nobody who did not ask gets any. */
 #include <fcntl.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of step/ about the way back and about the small steps: what was erased comes back,
  * never over something else, never from a damaged archive without saying so. */
 #include <fcntl.h>

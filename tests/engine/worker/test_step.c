@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: plain asan */
+/* labels: core */
 /* The promises of step/, one step at a time: nothing is erased that is not archived, counts are
  * exact whatever is interrupted where, and what was erased comes back byte for byte. */
 #include "engine/step/step_private.h"

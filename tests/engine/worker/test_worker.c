@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: plain asan tsan threads=src/engine/worker/pool.c */
+/* labels: core tsan threads=src/engine/worker/pool.c */
 /* The promises of the worker pool: what is wished happens, soon, and never more than is allowed. */
 #include "engine/worker/pool_help.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: threads */
+/* labels: core threads */
 /* The promise of the worker pool as a whole: under whatever faults, by seed, it ends with exact
  * counts and goes back to what was, row by row. */
 #include "engine/worker/pool_help.h"

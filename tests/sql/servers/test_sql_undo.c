@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: mysql */
+/* labels: core mysql */
 /* Rows come back exactly as they were: every type, identities, computed columns, odd bytes. */
 #include "sql/servers/sql_store_help.h"
 #include "store/identity.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of placement: the golden vectors, the expectations of the reference's own tests, and
  * thousands of layouts made up from seeds, small ones against all possible answers.
  *

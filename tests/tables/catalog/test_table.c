@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of sharded tables in the catalog: every move of a record's life and every refusal,
  * entries that come twice, two replicas that stay equal, snapshots that come back whole. */
 #include "collections/catalog/catalog_world.h"

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core */
 /* The promises of the files of sharded tables: whole, for their owner alone, never turned back. */
 #include <sys/stat.h>
 #include <unistd.h>
