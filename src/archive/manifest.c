@@ -9,8 +9,9 @@
 
 #include "archive/segment.h"
 #include "base/json_build.h"
+#include "base/version.h"
 
-enum { MANIFEST_BYTES_MAX = 1024 * 1024 * 1024, HEX_BYTES = 17 };
+enum { MANIFEST_BYTES_MAX = 1024 * 1024 * 1024, HEX_BYTES = 17, FIRST_FORMAT = 2 };
 
 void dr_manifest_fini(struct dr_manifest *m)
 {
@@ -67,7 +68,7 @@ enum dr_code dr_manifest_save(const struct dr_archive_location *place, const str
         dr_json_push(&objects, object_json(place, &m->objects.at[i]));
     }
     DR_AUTO(json)
-    json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DR_ARCHIVE_VERSION, "installation",
+    json_t *j = json_pack("{s:i, s:s, s:s, s:I}", "format", DROVER_FORMAT, "installation",
                           place->installation, "uid", place->op_uid, "operation",
                           (json_int_t)archive_written_op(place));
     const bool has_failed = json_object_update_missing(j, m->facts) != 0;
@@ -182,7 +183,8 @@ static enum dr_code read_manifest(const struct dr_archive_location *place,
 {
     DR_TRY(fetch(r, name, &out->facts, err));
     DR_TRY(check_checksum(out->facts, err));
-    if (get_count(out->facts, "format") != DR_ARCHIVE_VERSION) {
+    const uint64_t format = get_count(out->facts, "format");
+    if (format < FIRST_FORMAT || format > DROVER_FORMAT) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover", path);
     }
     DR_TRY(check_mac(place, out->facts, err));

@@ -53,7 +53,7 @@ enum dr_code dr_cli_open_state(struct dr_cli *c, bool must_exist, struct dr_err 
     if (rc == DR_OK) {
         dr_queue_legal_watch(c->queue)->archive_url = c->context.archive_url;
     }
-    if (rc == DR_UNSUPPORTED) {
+    if (rc == DR_UNSUPPORTED || rc == DR_BUSY) {
         c->place = DR_AT_DATA;
     }
     return rc;

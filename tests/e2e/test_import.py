@@ -394,7 +394,7 @@ def a_forged_manifest_is_refused_or_harmless(db):
     original = (folder / "manifest.json").read_bytes()
     real = json.loads(original)
     step, segment = real["ranges"][0], real["objects"][0]
-    for forged in ({"uid": '"'}, {"uid": None}, {"format": 3}, {"created_at": 7}, {"job": None},
+    for forged in ({"uid": '"'}, {"uid": None}, {"format": 999}, {"created_at": 7}, {"job": None},
                    {"job": real["job"] | {"kind": "table.create"}}, {"job": real["job"] | {"irreversible": True}},
                    {"ranges": [step, step]}, {"ranges": [step | {"step": 2**62}]}, {"ranges": [step | {"kind": "x"}]},
                    {"ranges": [7]}, {"objects": [segment | {"frames": 2**60}]}, {"objects": [segment | {"step": 0}]}):

@@ -93,7 +93,7 @@ static enum dr_code run_lose_leases(struct dr_queue *q, struct queue_job *job, s
 {
     static const char sql[] = "SELECT min(op_id) FROM steps WHERE status={leased}";
     static const char forget[] =
-        "UPDATE operations SET waiting='', waiting_cause=''; UPDATE heartbeats SET is_ended=1";
+        "UPDATE operations SET waiting='', waiting_cause=''; UPDATE heartbeats SET has_ended=1";
     int64_t op_id = 0;
     enum dr_code rc = dr_q_script(&q->w, forget, err);
     while (rc == DR_OK && (rc = dr_q_int(&q->w, &op_id, 0, err, sql, "")) == DR_OK && op_id != 0) {

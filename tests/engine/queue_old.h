@@ -11,12 +11,17 @@ static void undo_script(struct rig *r, const char *line)
     char kind[16];
     char name[64];
     char column[64];
-    char sql[192] = "";
+    char renamed[64];
+    char sql[256] = "";
     if (strchr(line, '\n') != NULL) {
         undo_script(r, strchr(line, '\n') + 1);
     }
     if (sscanf(line, "ALTER TABLE %63s ADD COLUMN %63s", name, column) == 2) {
         (void)snprintf(sql, sizeof sql, "ALTER TABLE %s DROP COLUMN %s", name, column);
+    } else if (sscanf(line, "ALTER TABLE %63s RENAME COLUMN %63s TO %63[a-z_]", name, column,
+                      renamed) == 3) {
+        (void)snprintf(sql, sizeof sql, "ALTER TABLE %s RENAME COLUMN %s TO %s", name, renamed,
+                       column);
     } else if (sscanf(line, "CREATE UNIQUE %15s %63[a-z_]", kind, name) == 2 ||
                sscanf(line, "CREATE %15s %63[a-z_]", kind, name) == 2) {
         (void)snprintf(sql, sizeof sql, "DROP %s %s", kind, name);
@@ -31,7 +36,7 @@ static DR_UNUSED void downgrade_to_4(struct rig *r)
 {
     dr_queue_close(r->q);
     r->q = NULL;
-    for (int version = DR_QUEUE_SCHEMA - 1; version >= 4; version--) {
+    for (int version = DROVER_FORMAT - 1; version >= 4; version--) {
         undo_script(r, dr_q_migration(version));
     }
     raw_exec(r, "PRAGMA user_version=4");

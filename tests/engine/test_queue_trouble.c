@@ -47,6 +47,12 @@ static void refuse_open(struct rig *r, enum dr_code code, const char *part)
     free(after);
 }
 
+static void set_version(struct rig *r, int version)
+{
+    DR_AUTO(free) char *sql = dr_asprintf("PRAGMA user_version=%d", version);
+    raw_exec(r, sql);
+}
+
 static void a_newer_queue_is_refused_and_left_alone(void **state)
 {
     (void)state;
@@ -57,8 +63,23 @@ static void a_newer_queue_is_refused_and_left_alone(void **state)
     r->q = NULL;
     raw_exec(r, "PRAGMA user_version=99");
     refuse_open(r, DR_UNSUPPORTED, "version 99");
-    raw_exec(r, "PRAGMA user_version=10");
+    set_version(r, DROVER_FORMAT);
     open_queue(r);
+    assert_int_equal(run_all(r), 1);
+    free_rig(r);
+}
+
+static void a_queue_that_a_newer_version_upgrades_gives_no_more_steps(void **state)
+{
+    (void)state;
+    struct rig *r = make_rig();
+    struct dr_lease l;
+    add_many(r, 1, "s1", 1);
+    (void)put(r);
+    set_version(r, DROVER_FORMAT + 1);
+    assert_int_equal(dr_queue_lease(r->q, &r->rules, &l, 1, &(uint32_t){0}, &r->err),
+                     DR_UNSUPPORTED);
+    set_version(r, DROVER_FORMAT);
     assert_int_equal(run_all(r), 1);
     free_rig(r);
 }
@@ -616,6 +637,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(there_is_one_owner_and_its_death_frees_the_folder),
         cmocka_unit_test(a_newer_queue_is_refused_and_left_alone),
+        cmocka_unit_test(a_queue_that_a_newer_version_upgrades_gives_no_more_steps),
         cmocka_unit_test(an_older_queue_is_brought_up_and_its_work_goes_on),
         cmocka_unit_test(a_foreign_database_is_refused_and_left_alone),
         cmocka_unit_test(a_file_of_garbage_is_refused_and_left_alone),

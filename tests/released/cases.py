@@ -348,4 +348,24 @@ THIRD = {
     "peers": in_both(*purge_states("promote", PROMOTE, "promote.replaced@2", "promote.replaced@1")),
 }
 
-RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD}
+
+# --- 0.4.0 ---
+
+ITEMS = {"kind": "sql.purge", "table": "items", "where": "order_id < 60", "allow_scan": True}
+HELD_FAMILY = ("--table", "users", "--where", "id = 3", "--with-children")
+CHILDREN_HELD = Case("children-held", ITEMS, "run:erase.after@1 legal-hold", held=HELD_FAMILY, seed="seed_shop",
+                     stores=("with_children",))
+# The rollback appends a verdict about the frame whose commit nobody saw.
+VERDICT = Case("rows-judged", ROWS, "run:erase.after@2 rollback:restore.after@1", UNDO)
+TRIGGERED = Case("family-triggered", FAMILY | {"allow_triggers": True}, "run:family.committed@2", seed="seed_triggers")
+
+FAMILIES = long(*(case for case in family_cases() if case.name != "family-undo-framed"))  # no longer a state
+
+NEW_IN_FOURTH = {
+    "sqlite": [CHILDREN_HELD, VERDICT, TRIGGERED, *(case for case in FAMILIES if case.name != "family-committed")],
+    "postgres": [*moved("state", CHILDREN_HELD), *long(CHILDREN_HELD, VERDICT), *FAMILIES],
+    "mariadb": [*long(CHILDREN_HELD, VERDICT), *FAMILIES],
+}
+FOURTH = {group: [*long(*members), *NEW_IN_FOURTH.get(group, ())] for group, members in THIRD.items()}
+
+RELEASES = {"0.1.0": FIRST, "0.2.0": SECOND, "0.3.0": THIRD, "0.4.0": FOURTH}

@@ -138,7 +138,8 @@ def record(new_drover, store, name, case):
     drover.env |= store.env
     place, names = shared.Place(drover, case.place), named_stores(store, case)
     place.configure(names)
-    getattr(store, "seed_shop" if case.job["kind"] == "sql.purge-family" else case.seed)(drover.folder)
+    needs_shop = case.job["kind"] == "sql.purge-family" and case.seed == "seed"
+    getattr(store, "seed_shop" if needs_shop else case.seed)(drover.folder)
     expected = {"op": op} | ({"seeded": look(drover, store, case)} if "undo-first" in case.futures[0] else {})
     if case.table:
         drover.run("run", write_job(drover, store, case.table, names), "--yes")

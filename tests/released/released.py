@@ -21,6 +21,7 @@ sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "support"))
 import cases  # noqa: E402
 import catalog  # noqa: E402
+import copies  # noqa: E402
 import fronts  # noqa: E402
 import http_stores  # noqa: E402
 import operations  # noqa: E402
@@ -29,12 +30,14 @@ import snapshot  # noqa: E402
 import standing  # noqa: E402
 import stores  # noqa: E402
 import surface  # noqa: E402
+import upgrade  # noqa: E402
 from program import HERE, Drover, same  # noqa: E402
 from harness import Skipped, attempt, finish, outcomes, scratch_folder, skip  # noqa: E402
 
 GROUPS_AT_ONCE = 4
 OPENAPI = HERE.parent.parent / "docs/openapi.json"
 CALLS_ITSELF = {"0.3.0": "0.2.0"}
+LONG = {f"0.4.0/{name}" for module in (catalog, standing, surface) for name in module.NAMES["0.4.0"]}
 # The cases of a group run one after another on its server, whichever release they are of. Slow groups come first.
 GROUPS = {"mongodb": stores.MongoDb, "manticore": stores.Manticore, "spider": fronts.Spider, "fdw": fronts.PostgresFdw,
           "surface": stores.Redis, "mariadb": stores.MariaDb, "postgres": stores.Postgres, "table": stores.SqliteNodes,
@@ -52,7 +55,7 @@ def check_version(new_drover, store, name):
 
 def all_cases(mode, is_short):
     """Maps RELEASE/GROUP-CASE to a function of (new_drover, store, name)."""
-    found, left_out = {"build/version-is-new": check_version}, set()
+    found, left_out = {"build/version-is-new": check_version} | upgrade.CASES, set()
     verb = "record" if mode == "record" else "check"
     for release, groups in cases.RELEASES.items():
         for group, members in groups.items():
@@ -61,10 +64,11 @@ def all_cases(mode, is_short):
                 found[name] = functools.partial(getattr(operations, verb), case=case)
                 if (is_short and case.is_long) or (mode == "migrate" and case.place):
                     left_out.add(name)
-        for module in catalog, standing, surface:
+        for module in catalog, copies, standing, surface:
             found |= {f"{release}/{name}": getattr(module, verb) for name in module.NAMES.get(release, ())}
         if mode == "migrate":  # which suspends policies
             left_out |= {f"{release}/{name}" for name in standing.NAMES.get(release, ())}
+    left_out |= LONG if is_short else set()
     same("folders without a case", set(HERE.glob("*/folders/*.txt")) - set(map(snapshot.path_of, found)), set())
     same("releases without cases", {path.parent.name for path in HERE.glob("*/surface")}, set(cases.RELEASES))
     return {name: function for name, function in found.items() if name not in left_out}

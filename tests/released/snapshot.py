@@ -86,7 +86,7 @@ def make_portable(text, now):
     """Makes dates relative to `now`, and takes out the names of this user and host."""
     host = socket.gethostname()
     text = text.replace(f"{getpass.getuser()}@{host}", "user@host").replace(f"'{host}:", "'host:")
-    text = text.replace(f"'{host}'", "'<host>'")
+    text = text.replace(f"'{host}'", "'<host>'").replace(f" {host}'", " <host>'")
 
     def relative(match):
         return f"<ms{int(match[0]) - now:+}>" if is_date(int(match[0]), now) else match[0]
@@ -136,7 +136,7 @@ def pack_file(folder, path, name, now):
     data = path.read_bytes()
     if path.name == "queue.db":
         return "queue", make_portable(dump_queue(path, schema_of(name)), now)
-    if path.name in DATED:
+    if path.name in DATED or path.parent.name == "legal-holds":
         return "dated", make_portable(data.decode(), now)
     if data.startswith(b"SQLite format 3"):
         text = "\n".join(dump_sqlite(path))

@@ -100,6 +100,12 @@ class Sqlite(Store):
     def seed_shop(self, folder):
         load_sqlite(folder / "app.db", SHOP)
 
+    def seed_triggers(self, folder):
+        """The trigger changes a row that the same transaction deletes later."""
+        self.seed_shop(folder)
+        load_sqlite(folder / "app.db", """CREATE TRIGGER count_down AFTER DELETE ON items
+            BEGIN UPDATE orders SET total = total - 1 WHERE id = old.order_id; END;""")
+
     def hide_row(self, folder):
         load_sqlite(folder / "app.db", "UPDATE log SET age = age + 10 WHERE id IN (1, 2);")
 

@@ -35,15 +35,16 @@ from snapshot import DAY_MS
 
 NAMES = {"0.1.0": ("surface-commands", "surface-daemon", "mongodb-surface"),
          "0.2.0": ("surface-commands", "surface-daemon", "surface-answers", "mongodb-surface", "postgres-surface")}
-NAMES["0.3.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
+NAMES["0.3.0"] = NAMES["0.4.0"] = (*NAMES["0.2.0"], "qdrant-surface", "s3-surface")
 SCHEMA_LISTS = {"job": ["jobs.txt"], "map": ["jobs.txt"], "config": ["config.txt"],
                 "policies": ["policies.txt", "jobs.txt"]}
 SERVERS = ("MONGODB", "POSTGRES", "QDRANT", "S3")
 TOKENS = {role: f"{role}-0123456789abcdef" for role in ("read", "operate", "admin", "peer", "rows", "holds")}
-SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "UID": "2", "PORT": "8125", "AGE": "2h", "DURATION": "2s",
-           "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn", "JSON": "{}",
-           "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db", "DAYS": "2w", "MS": "2s",
-           "SIZE": "4MB", "DATE": "2019-12-16", "NAME=MASK": "note=null", "TENANT=AGE": "acme=1y", "QUERY": "{}"}
+SAMPLES = {"N": "2", "S": "2", "R": "0.5", "STEP": "2", "OP": "2", "UID": "2", "PORT": "8125", "AGE": "2h",
+           "DURATION": "2s", "T": "2019-12-16", "Z": "UTC", "WINDOW": "Mon-Fri 08:00-18:00", "LEVEL": "warn",
+           "JSON": "{}", "EXTJSON": "{}", "FILE": "drover-data/drover.json", "URL": "sqlite:app.db", "DAYS": "2w",
+           "MS": "2s", "SIZE": "4MB", "DATE": "2019-12-16", "NAME=MASK": "note=null", "TENANT=AGE": "acme=1y",
+           "QUERY": "{}"}
 WRITING = threading.Lock()  # Several cases record into one list.
 COMMANDS_HEAD = """\
 # A command and all its options, from the release's help. The line without a command has the options of every command.

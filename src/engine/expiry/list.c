@@ -4,12 +4,13 @@
 
 #include "base/date.h"
 #include "base/json_build.h"
+#include "base/version.h"
 #include "engine/custody/certificate.h"
 #include "engine/expiry/expiry_private.h"
 #include "engine/operation/show.h"
 #include "engine/queue/marks.h"
 
-enum { EXPORT_FORMAT = 1, DIGITS = DR_KEYED_HASH_BYTES - 1 };
+enum { DIGITS = DR_KEYED_HASH_BYTES - 1 };
 
 const char *dr_erasure_state_name(enum dr_erasure_state state)
 {
@@ -259,7 +260,7 @@ enum dr_code dr_erasure_export(struct dr_queue *q, json_t **out, struct dr_err *
     struct listing l = {.queue = q, .list = json_array()};
     const enum dr_code rc = dr_queue_each_erasure(q, 0, export_erasure, &l, err);
     *out =
-        rc == DR_OK ? json_pack("{s:i, s:O}", "format", EXPORT_FORMAT, "erasures", l.list) : NULL;
+        rc == DR_OK ? json_pack("{s:i, s:O}", "format", DROVER_FORMAT, "erasures", l.list) : NULL;
     json_decref(l.list);
     return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
 }
@@ -308,8 +309,12 @@ enum dr_code dr_erasure_import(struct dr_queue *q, const json_t *exported, uint6
 {
     const json_t *list = json_object_get(exported, "erasures");
     const dr_wall_ms now = dr_queue_now(q);
-    bool is_valid = json_is_array(list) && dr_json_get_integer(exported, "format") == EXPORT_FORMAT;
+    const json_int_t format = dr_json_get_integer(exported, "format");
+    bool is_valid = json_is_array(list) && format > 0;
     *added_out = 0;
+    if (is_valid && format > DROVER_FORMAT) {
+        return dr_fail(err, DR_INPUT, "a newer drover wrote this backup; import it with that one");
+    }
     for (size_t i = 0; is_valid && i < json_array_size(list); i++) {
         is_valid = read_entry(json_array_get(list, i), NULL);
     }

@@ -30,7 +30,7 @@
 
 enum { DR_PAGE = 64 }; /* operations, steps and audit rows read at a time */
 
-enum { DR_QUEUE_SCHEMA = 10, DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
+enum { DR_NAME_BYTES = 128, DR_REASON_BYTES = 512, DR_URL_BYTES = 4097 };
 enum { DR_BRAKE_NAME_BYTES = 32, DR_UID_BYTES = 33, DR_ARCHIVE_URL_BYTES = 512 };
 
 /* clang-format off */

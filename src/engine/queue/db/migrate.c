@@ -59,7 +59,7 @@ static enum dr_code run_close(struct dr_queue *q, struct queue_job *job, struct 
 {
     const struct dr_queue *to = ((const struct migration *)job->arg)->copy.to;
     DR_TRY(dr_sqlite_execf(&q->w.file, err, "%s PRAGMA user_version=%d", close_folder_sql,
-                           QUEUE_CLOSED + DR_QUEUE_SCHEMA));
+                           QUEUE_CLOSED + DROVER_FORMAT));
     return dr_q_run(&q->w, err, "INSERT INTO migration VALUES({random_uid}, ?, ?)", "ss",
                     to->installation, to->db_path);
 }
@@ -70,7 +70,7 @@ static enum dr_code run_reopen(struct dr_queue *q, struct queue_job *job, struct
                            "DROP TABLE migration; DROP TRIGGER closed_to_audit;"
                            "DROP TRIGGER closed_to_operations; DROP TRIGGER closed_to_steps;"
                            "PRAGMA user_version=%d",
-                           DR_QUEUE_SCHEMA);
+                           DROVER_FORMAT);
 }
 
 static enum dr_code read_folder(struct migration *m, struct dr_err *err)

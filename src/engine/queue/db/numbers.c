@@ -17,8 +17,8 @@ struct beat_work {
 static enum dr_code run_beat(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char beat[] =
-        "INSERT INTO heartbeats(worker, started_at, seen_at, is_ended) VALUES(?1,?2,?2,?3)"
-        " ON CONFLICT(worker) DO UPDATE SET seen_at=?2, is_ended=?3";
+        "INSERT INTO heartbeats(worker, started_at, seen_at, has_ended) VALUES(?1,?2,?2,?3)"
+        " ON CONFLICT(worker) DO UPDATE SET seen_at=?2, has_ended=?3";
     static const char forget[] = "DELETE FROM heartbeats WHERE seen_at<?";
     const struct beat_work *w = (const struct beat_work *)job;
     dr_wall_ms now = dr_queue_now(q);
@@ -49,7 +49,7 @@ enum dr_code dr_queue_heartbeats(struct dr_queue *q, struct dr_heartbeat *h, uin
                                  uint32_t *count_out, struct dr_err *err)
 {
     static const char sql[] =
-        "SELECT worker, started_at, seen_at, is_ended FROM heartbeats ORDER BY"
+        "SELECT worker, started_at, seen_at, has_ended FROM heartbeats ORDER BY"
         " seen_at DESC LIMIT ?";
     return dr_q_page(&q->r, (struct queue_page){fill_heartbeat, h, sizeof *h, max, count_out}, err,
                      sql, "i", (int64_t)max);

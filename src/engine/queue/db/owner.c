@@ -28,7 +28,7 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
     static const char forget_owners[] =
         "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
         "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
-        "UPDATE heartbeats SET is_ended=1 WHERE is_ended=0";
+        "UPDATE heartbeats SET has_ended=1 WHERE has_ended=0";
     DR_TRY(dr_q_script(&q->w, forget_owners, err));
     for (;;) {
         int64_t op_id = 0;

@@ -5,9 +5,11 @@
 #include <inttypes.h>
 #include <string.h>
 #include <text/engine/queue/db/sql/daemon_offers.sql.h>
+#include <text/engine/queue/db/sql/daemon_running.sql.h>
 #include <text/engine/queue/db/sql/daemons_schema.sql.h>
 #include <text/engine/queue/db/sql/postgres.sql.h>
 #include <text/engine/queue/db/sql/postgres_evict.sql.h>
+#include <text/engine/queue/db/sql/postgres_fence.sql.h>
 #include <text/engine/queue/db/sql/postgres_lock.sql.h>
 #include <xxhash.h>
 
@@ -17,12 +19,14 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "base/words.h"
+#include "engine/queue/daemons.h"
 #include "engine/queue/db/link_private.h"
 #include "engine/queue/shared.h"
 #include "sql/db/sqldb_url.h"
 
 enum {
     SCHEMA_BYTES_MAX = 63,
+    UPGRADE_POLL_MS = 200,
     COMMITS_KEPT_MS = 24 * 3600 * 1000,
     /* After a failover. More than the commits that it has lost can have used. */
     SKIPPED_OPERATIONS = 1000,
@@ -179,7 +183,7 @@ static enum dr_code note_commit(struct dr_queue *q, bool is_quiet, struct dr_err
 {
     static const char count[] =
         "UPDATE shared_state SET version=version+1 WHERE txid_current_if_assigned() IS NOT NULL";
-    static const char note[] = "INSERT INTO commits VALUES(?1, ?2, ?3)"
+    static const char note[] = "INSERT INTO commits VALUES(?1, ?2, ?3, {format})"
                                " ON CONFLICT(writer) DO UPDATE SET number=?2, at=?3";
     static const char forget[] = "DELETE FROM commits WHERE at<?";
     struct queue_link *link = q->w.link;
@@ -258,7 +262,16 @@ struct site {
     bool has_schema, has_tables, is_ours, takes_any_text;
     int64_t version;
     int64_t now_ms;
+    char daemons[DR_REASON_BYTES]; /* that work with an older version */
+    int64_t daemons_until;         /* the end of their leases, or 0 */
 };
+
+static void take_daemons(struct queue_statement *st, void *arg)
+{
+    struct site *site = arg;
+    dr_copy_text(site->daemons, sizeof site->daemons, dr_q_text(st, 0));
+    site->daemons_until = dr_q_number(st, 1);
+}
 
 static void take_site(struct queue_statement *st, void *arg)
 {
@@ -294,8 +307,7 @@ static enum dr_code look_at_site(struct queue_conn *c, struct site *site, struct
     if (site->is_ours) {
         DR_TRY(dr_q_int(c, &site->version, 0, err, "SELECT schema_version FROM shared_state", ""));
     }
-    return site->version > DR_QUEUE_SCHEMA ? dr_q_refuse_newer(c->queue, site->version, err)
-                                           : DR_OK;
+    return site->version > DROVER_FORMAT ? dr_q_refuse_newer(c->queue, site->version, err) : DR_OK;
 }
 
 /* Inside a transaction. */
@@ -312,27 +324,40 @@ static enum dr_code run_migrations(struct dr_queue *q, const struct site *site, 
     if (!site->is_ours) {
         DR_TRY(dr_q_script(&q->w, postgres_sql, err));
     }
-    for (int64_t version = site->version; version < DR_QUEUE_SCHEMA; version++) {
+    for (int64_t version = site->version; version < DROVER_FORMAT; version++) {
         DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
     }
     if (!site->is_ours) {
         DR_TRY(dr_q_script(&q->w, daemons_schema_sql, err));
     }
     DR_TRY(dr_q_script(&q->w, daemon_offers_sql, err));
+    DR_TRY(dr_q_script(&q->w, postgres_fence_sql, err));
     if (!site->is_ours) {
         DR_TRY(dr_q_script(&q->w, first, err));
     }
     return dr_q_run(&q->w, err, "UPDATE shared_state SET schema_version=?", "i",
-                    (int64_t)DR_QUEUE_SCHEMA);
+                    (int64_t)DROVER_FORMAT);
 }
 
-/* Under the lock, because several daemons may start at the same moment. */
-static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err *err)
+static enum dr_code refuse_older_daemons(struct dr_queue *q, struct site *site, struct dr_err *err)
 {
+    DR_TRY(site->is_ours ? dr_q_each(&q->w, take_daemons, site, err, daemon_running_sql, "i",
+                                     (int64_t)DR_DAEMON_LEASE_MS)
+                         : DR_OK);
+    return site->daemons_until != 0 ? dr_q_refuse_upgrade(q, site->daemons, err) : DR_OK;
+}
+
+/* Under the lock, because several daemons may start at the same moment, and an older one may join.
+ */
+static enum dr_code try_migrate(struct dr_queue *q, struct site *site, struct dr_err *err)
+{
+    site->daemons_until = 0;
     DR_TRY(lock(q, FOUND "0, 0, 0", &(struct found){0}, err));
     enum dr_code rc = look_at_site(&q->w, site, err);
-    if (rc == DR_OK && site->version < DR_QUEUE_SCHEMA) {
+    if (rc == DR_OK && site->version < DROVER_FORMAT &&
+        (rc = refuse_older_daemons(q, site, err)) == DR_OK) {
         rc = run_migrations(q, site, err);
+        dr_fault_mark("queue.migrate.uncommitted");
     }
     if (rc != DR_OK) {
         rollback(q);
@@ -342,6 +367,19 @@ static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err
     if (rc == DR_DENIED) {
         dr_wrap(err, "the state's user must own the schema %s, or be allowed to create it",
                 q->w.schema);
+    }
+    return rc;
+}
+
+/* Waits for the leases of killed daemons to end. Gives up as soon as a daemon renews its lease. */
+static enum dr_code migrate(struct dr_queue *q, struct site *site, struct dr_err *err)
+{
+    enum dr_code rc = try_migrate(q, site, err);
+    const int64_t until = site->daemons_until;
+    while (site->daemons_until != 0 && site->daemons_until <= until) {
+        dr_err_clear(err);
+        (void)dr_wait_ms(UPGRADE_POLL_MS, NULL, NULL);
+        rc = try_migrate(q, site, err);
     }
     return rc;
 }
@@ -377,7 +415,7 @@ static enum dr_code open_schema(struct dr_queue *q, const char *schema, bool mus
                        "no operations in %s (schema %s): nothing was run there yet", q->db_path,
                        q->schema);
     }
-    return site.version < DR_QUEUE_SCHEMA ? migrate(q, &site, err) : DR_OK;
+    return site.version < DROVER_FORMAT ? migrate(q, &site, err) : DR_OK;
 }
 
 static enum dr_code open_state(struct dr_queue *q, bool must_exist, struct dr_err *err)

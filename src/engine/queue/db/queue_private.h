@@ -6,6 +6,7 @@
 
 #include <pthread.h>
 
+#include "base/version.h"
 #include "engine/queue/db/member_private.h"
 #include "engine/queue/db/statement_private.h"
 #include "engine/queue/legal_holds.h"
@@ -148,6 +149,9 @@ DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *b
                                 struct dr_err *err);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
+/* DR_BUSY. `who` names the processes that work with the older version. */
+DR_MUST enum dr_code dr_q_refuse_upgrade(const struct dr_queue *q, const char *who,
+                                         struct dr_err *err);
 DR_MUST enum dr_code dr_q_refuse_newer(const struct dr_queue *q, int64_t version,
                                        struct dr_err *err);
 /* One more connection to shared state, for one thread. Each statement on it commits by itself,

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <text/engine/queue/db/sql/schema_1.sql.h>
 #include <text/engine/queue/db/sql/schema_10.sql.h>
+#include <text/engine/queue/db/sql/schema_11.sql.h>
 #include <text/engine/queue/db/sql/schema_2.sql.h>
 #include <text/engine/queue/db/sql/schema_3.sql.h>
 #include <text/engine/queue/db/sql/schema_4.sql.h>
@@ -23,9 +24,11 @@ enum opening { MAY_CREATE, MUST_EXIST, MAY_BE_CLOSED };
 
 const char *dr_q_migration(int64_t version)
 {
-    static const char *const migrations[DR_QUEUE_SCHEMA] = {
-        schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql, schema_5_sql,
-        schema_6_sql, schema_7_sql, schema_8_sql, schema_9_sql, schema_10_sql};
+    static const char *const migrations[] = {
+        schema_1_sql, schema_2_sql, schema_3_sql, schema_4_sql,  schema_5_sql, schema_6_sql,
+        schema_7_sql, schema_8_sql, schema_9_sql, schema_10_sql, schema_11_sql};
+    _Static_assert(sizeof migrations / sizeof *migrations == DROVER_FORMAT,
+                   "each version needs its schema_N.sql");
     return migrations[version];
 }
 
@@ -34,7 +37,15 @@ enum dr_code dr_q_refuse_newer(const struct dr_queue *q, int64_t version, struct
     return dr_fail(err, DR_UNSUPPORTED,
                    "%s: made by a newer drover (queue version %" PRId64
                    ", this one supports up to %d); use that one, nothing was touched",
-                   q->db_path, version, DR_QUEUE_SCHEMA);
+                   q->db_path, version, DROVER_FORMAT);
+}
+
+enum dr_code dr_q_refuse_upgrade(const struct dr_queue *q, const char *who, struct dr_err *err)
+{
+    return dr_fail(err, DR_BUSY,
+                   "%s: cannot be upgraded while an older drover works on it (%.200s); stop that "
+                   "with SIGTERM and try again, or use --server. Nothing was changed",
+                   q->db_path, who);
 }
 
 void dr_q_conn_open(struct dr_queue *q, struct queue_conn *out)

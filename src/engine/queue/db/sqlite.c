@@ -31,7 +31,7 @@ static enum dr_code check_identity(struct dr_queue *q, int64_t *version_out, str
         return dr_q_refuse_closed(q, err);
     }
     *version_out -= q->is_closed ? QUEUE_CLOSED : 0;
-    if (application == QUEUE_APPLICATION_ID && *version_out > DR_QUEUE_SCHEMA) {
+    if (application == QUEUE_APPLICATION_ID && *version_out > DROVER_FORMAT) {
         return dr_q_refuse_newer(q, *version_out, err);
     }
     if (application != QUEUE_APPLICATION_ID && (application != 0 || tables > 0)) {
@@ -75,7 +75,7 @@ static void add_folded(const char *line, size_t bytes, struct dr_str *sql)
 static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str sql = {0};
-    for (int64_t version = 0; version < DR_QUEUE_SCHEMA; version++) {
+    for (int64_t version = 0; version < DROVER_FORMAT; version++) {
         for (const char *line = dr_q_migration(version); *line != '\0';) {
             const size_t bytes = strcspn(line, "\n");
             add_folded(line, bytes, &sql);
@@ -86,11 +86,15 @@ static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
     return dr_q_script(&q->w, sql.data, err);
 }
 
-/* Inside a transaction. */
+/* Inside a transaction. Whoever takes the folder's lock later cannot write after this one. */
 static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
+    char owner[DR_REASON_BYTES] = "";
+    if (from > 0 && from < DROVER_FORMAT && dr_file_is_locked(q->lock_path, owner, sizeof owner)) {
+        return dr_q_refuse_upgrade(q, owner, err);
+    }
     DR_TRY(from == 0 ? create_schema(q, err) : DR_OK);
-    for (int64_t version = from; from > 0 && version < DR_QUEUE_SCHEMA; version++) {
+    for (int64_t version = from; from > 0 && version < DROVER_FORMAT; version++) {
         DR_TRY(dr_q_script(&q->w, dr_q_migration(version), err));
         if (version == SCHEMA_WITH_SENTENCES) {
             DR_TRY(convert_sentences(q, err));
@@ -98,7 +102,7 @@ static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_e
     }
     return dr_sqlite_execf(&q->w.file, err, "PRAGMA application_id=%d; PRAGMA user_version=%d",
                            (int)QUEUE_APPLICATION_ID,
-                           DR_QUEUE_SCHEMA + (q->is_closed ? QUEUE_CLOSED : 0));
+                           DROVER_FORMAT + (q->is_closed ? QUEUE_CLOSED : 0));
 }
 
 /* Under the write lock, because two processes may open a new folder at the same moment. */
@@ -106,13 +110,14 @@ static enum dr_code migrate(struct dr_queue *q, struct dr_err *err)
 {
     int64_t version = 0;
     DR_TRY(check_identity(q, &version, err));
-    if (version == DR_QUEUE_SCHEMA) {
+    if (version == DROVER_FORMAT) {
         return DR_OK;
     }
     DR_TRY(dr_sqlite_begin(&q->w.file, err));
     enum dr_code rc = check_identity(q, &version, err);
     if (rc == DR_OK) {
         rc = run_migrations(q, version, err);
+        dr_fault_mark("queue.migrate.uncommitted");
     }
     if (rc != DR_OK) {
         dr_sqlite_rollback(&q->w.file);
@@ -159,9 +164,9 @@ static enum dr_code open_files(struct dr_queue *q, bool must_exist, struct dr_er
                           "PRAGMA temp_store=MEMORY;",
                           err));
     enum dr_code rc = migrate(q, err);
-    if (rc != DR_OK && version > 0 && version < DR_QUEUE_SCHEMA) {
+    if (rc != DR_OK && rc != DR_BUSY && version > 0 && version < DROVER_FORMAT) {
         dr_wrap(err, "the data folder must be upgraded from queue version %" PRId64 " to %d",
-                version, DR_QUEUE_SCHEMA);
+                version, DROVER_FORMAT);
     }
     DR_TRY(rc);
     if (!is_there) {
@@ -250,9 +255,19 @@ static void finalize(struct queue_statement *st)
 
 /* ---- transactions ---- */
 
+/* A newer drover may have upgraded the file since it was opened. */
 static enum dr_code begin(struct dr_queue *q, struct dr_err *err)
 {
-    return dr_sqlite_begin(&q->w.file, err);
+    int64_t version = 0;
+    DR_TRY(dr_sqlite_begin(&q->w.file, err));
+    enum dr_code rc = dr_sqlite_int(&q->w.file, "PRAGMA user_version", 0, &version, err);
+    if (rc == DR_OK && version % QUEUE_CLOSED > DROVER_FORMAT) {
+        rc = dr_q_refuse_newer(q, version % QUEUE_CLOSED, err);
+    }
+    if (rc != DR_OK) {
+        dr_sqlite_rollback(&q->w.file);
+    }
+    return rc;
 }
 
 static enum dr_code commit(struct dr_queue *q, bool is_quiet, struct dr_err *err)

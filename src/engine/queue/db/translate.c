@@ -22,6 +22,7 @@ static const struct {
     {"{wish_rollback}", DR_WISH_ROLLBACK},
     {"{kind_erase}", DR_STEP_ERASE},
     {"{kind_verify}", DR_STEP_VERIFY},
+    {"{format}", DROVER_FORMAT},
 };
 
 struct translation {
