@@ -58,6 +58,7 @@ run format on_files '\.[ch]$' clang-format --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
 run style tools/check_style.sh
+run stored tools/check_stored.py
 run scripts lint_scripts
 run sentences tools/check_sentences.py
 configure
