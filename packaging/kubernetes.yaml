@@ -19,7 +19,8 @@ kind: Deployment
 metadata: {name: drover}
 spec:
   replicas: 3
-  strategy: {rollingUpdate: {maxUnavailable: 0}}
+  # A new version does not start while an older one works on the state, so a rolling update would never end.
+  strategy: {type: Recreate}
   selector: {matchLabels: {app: drover}}
   template:
     metadata: {labels: {app: drover}}
@@ -33,7 +34,7 @@ spec:
           labelSelector: {matchLabels: {app: drover}}
       containers:
         - name: drover
-          image: drover
+          image: drover:0.5.0 # a fixed tag, so that a pod that restarts keeps the version of the others
           args: [serve, --listen, "0.0.0.0:8350", --no-catalog,
                  --config, /run/drover/drover.json, --tokens, /run/drover/tokens, --key-file, /run/drover/key,
                  --tls-cert, /run/drover/tls.crt, --tls-key, /run/drover/tls.key]
@@ -92,7 +93,7 @@ spec:
           securityContext: {runAsNonRoot: true}
           containers:
             - name: drover
-              image: drover
+              image: drover:0.5.0
               args: [sql, purge, --yes, --server-wait, 10m, --idempotency-key, "$(JOB_NAME)",
                      --url, shop, --table, sessions, --where, "expires < now()"]
               env:

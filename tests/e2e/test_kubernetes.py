@@ -16,11 +16,12 @@ import yaml
 from daemons_site import Site, url_at
 from tcp_proxy import TcpProxy
 from s3_client import why_no_bucket
-from harness import DROVER, PATIENCE_S, ask, finish, scratch_folder, skip_suite_if, wait_for
+from harness import DROVER, PATIENCE_S, ask, finish, run_command, scratch_folder, skip_suite_if, wait_for
 
 check = Checks()
 MANIFEST = pathlib.Path(__file__).resolve().parents[2] / "packaging/kubernetes.yaml"
 OBJECTS = {document["kind"]: document for document in yaml.safe_load_all(MANIFEST.read_text())}
+BUSY = 6
 TOKEN = "0123456789abcdef0123456789abcdef"
 
 
@@ -157,6 +158,46 @@ def test_the_example(cluster):
     wait_for("readiness to return", lambda: daemons[0].probe("readinessProbe"))
 
 
+def undo_migration(site, version):
+    """As tests/engine/queue_old.h does it."""
+    script = (MANIFEST.parents[1] / f"src/engine/queue/db/sql/schema_{version}.sql").read_text()
+    for line in reversed(script.splitlines()):
+        if match := re.match(r"ALTER TABLE (\w+) RENAME COLUMN (\w+) TO (\w+)", line):
+            site.ask(match.expand(r"ALTER TABLE \1 RENAME COLUMN \3 TO \2"))
+        elif match := re.match(r"ALTER TABLE (\w+) ADD COLUMN (\w+)", line):
+            site.ask(match.expand(r"ALTER TABLE \1 DROP COLUMN \2 CASCADE"))
+        elif match := re.match(r"CREATE (?:UNIQUE )?(\w+ \w+)", line):
+            site.ask(match.expand(r"DROP \1"))
+
+
+def test_an_upgrade(cluster):
+    """The running pods stand for the last release, and the state gets that release's version."""
+    site, daemons = cluster.site, cluster.pods
+    deployment = OBJECTS["Deployment"]["spec"]
+    daemon = deployment["template"]["spec"]
+    job = OBJECTS["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+    version = json.loads(run_command([DROVER, "version", "--json"]).stdout)["version"]
+    check.same({spec["containers"][0]["image"] for spec in (daemon, job)}, {f"drover:{version}"}, "the images")
+    newest = site.number("SELECT schema_version FROM shared_state")
+    site.ask("UPDATE shared_state SET schema_version = schema_version - 1")
+    daemons.append(Pod(cluster, daemon))
+    check.same(daemons[-1].process.wait(PATIENCE_S), BUSY, "a new pod beside old ones")
+    check.same(deployment["strategy"], {"type": "Recreate"}, "the strategy, which therefore must stop old pods first")
+
+    for pod in daemons:
+        pod.process.terminate()
+    for pod in daemons:
+        pod.process.wait(daemon["terminationGracePeriodSeconds"])
+    undo_migration(site, newest)
+    night = Pod(cluster, job, [word.replace("$(JOB_NAME)", "job-2") for word in job["containers"][0]["args"]])
+    wait_for("the line about the outage", night.log.read_text)
+    daemons[:] = [Pod(cluster, daemon) for _ in range(deployment["replicas"])]
+    wait_for("the new pods", lambda: all(pod.probe("readinessProbe") for pod in daemons))
+    night.result()
+    check.same(site.number("SELECT schema_version FROM shared_state"), newest, "the state's version")
+    check.same(site.shop.number("SELECT count(*) FROM sessions;"), 100, "rows after a job that began between the pods")
+
+
 def main():
     skip_suite_if(why_no_bucket(), "the Kubernetes example")
     with scratch_folder() as folder:
@@ -164,6 +205,7 @@ def main():
             cluster = Cluster(site)
             try:
                 test_the_example(cluster)
+                test_an_upgrade(cluster)
             finally:
                 for pod in cluster.pods:
                     pod.process.kill()
