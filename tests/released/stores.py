@@ -238,6 +238,10 @@ class MariaDb(SqlServer):
         PARTITION p0 VALUES LESS THAN (4), PARTITION p1 VALUES LESS THAN (8), PARTITION p2 VALUES LESS THAN (12),
         PARTITION p3 VALUES LESS THAN (16));"""
 
+    def facts(self, folder):
+        (installation, host), = self.query("SELECT HEX(CRC32(CONCAT(@@datadir, @@server_id))), HEX(CRC32(@@hostname))")
+        return {"installation and host": f":{installation}:{host}:"}
+
 
 class Postgres(SqlServer):
     kind, schema, client = "postgres", "public", sql_wire.Postgres
@@ -249,7 +253,10 @@ class Postgres(SqlServer):
         f"CREATE TABLE events_{n} PARTITION OF events FOR VALUES FROM ({4 * n}) TO ({4 * n + 4});" for n in range(4))
 
     def facts(self, folder):
-        return {"server": self.query("SELECT system_identifier FROM pg_control_system()")[0][0]}
+        """With another start, the server would look like a copy of the recorded one."""
+        (server, start), = self.query("""SELECT system_identifier,
+            to_hex((extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint) FROM pg_control_system()""")
+        return {"server": server, "server start": start}
 
 
 class Redis(Store):
