@@ -263,7 +263,7 @@ def certificates_of_mysql(db):
 
 
 @case("mariadb")
-def flags_for_other_clients_do_not_require_tls(db):
+def an_option_file_that_asks_for_tls_refuses_clear_text(db):
     def reaches(url, lines, code=0, group="client"):
         db.write(".my.cnf", "\n".join([f"[{group}]", *lines.split(), ""]))
         return db.reaches(url, code=code)
@@ -271,15 +271,15 @@ def flags_for_other_clients_do_not_require_tls(db):
     verify = "ssl-verify-server-cert"
     plain = Site(db.kind, db.folder + "-plain", ("--skip-ssl",))
     plain.fill("t", "id int PRIMARY KEY", "n", 20)
-    for lines in f"ssl {verify} skip-ssl disable-{verify}", f"ssl-mode=DISABLED {verify}", "ssl-mode=", verify:
+    for lines in f"ssl {verify} skip-ssl disable-{verify}", "ssl-mode=DISABLED", "ssl-mode=", f"{verify}=off":
         reaches(plain.url, lines)
-    db.drover(*db.job("t", "id <= 7", plain.url))
-    db.drover("rollback", "1", "--yes")
-    assert len(plain.rows("t")) == 20
-    for lines in "ssl", "ssl-mode=REQUIRED", f"ssl {verify}", f"ssl-ca=ca.pem {verify}", f"{verify} ssl-capath=.":
+    for lines in ("ssl", "enable-ssl", "ssl-mode=REQUIRED", "ssl ssl-mode=", f"loose-{verify}", f"{verify} skip-ssl",
+                  "ssl_verify_server_cert=1", f"ssl-mode=DISABLED {verify}", f"ssl-ca=ca.pem {verify}", verify):
         reaches(plain.url, lines, STORE)
+    db.drover(*db.job("t", "id <= 7", f"{plain.url}?read_default_file={db.home}/.my.cnf"), code=STORE)
+    assert len(plain.rows("t")) == 20
     reaches(plain.url, verify, STORE, "drover")
-    reaches(plain.url, f"{verify} [client] {verify}", STORE, "drover")
+    reaches(f"{plain.url}?ssl-mode=PREFERRED", verify)
     reaches(f"{plain.url}?ssl=true", "skip-ssl", STORE)
     reaches(plain.url, "ssl-mode=REQUIRD", INPUT)
     reaches(f"{plain.url}?ssl-mode=PREFERRED", "ssl-mode=REQUIRD")

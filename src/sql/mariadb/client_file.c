@@ -52,7 +52,6 @@ struct settings {
     struct dr_arena *arena;
     const char *group; /* of the URL, or NULL */
     const char *value[KEY_COUNT];
-    bool expects_tls;       /* another TLS setting was seen, or any in a group for drover */
     const char *file;       /* the one being read, or that includes it */
     const char *login_file; /* the last one with a password or key */
 };
@@ -106,8 +105,6 @@ static bool is_on(const char *value)
            strcasecmp(value, "false") != 0;
 }
 
-enum group { OTHER_GROUP, CLIENT_GROUP, DROVER_GROUP };
-
 /* Returns the value that a prefix such as "skip-" gives to a flag, or NULL. */
 static const char *cut_prefix(char **name)
 {
@@ -123,7 +120,7 @@ static const char *cut_prefix(char **name)
     return value;
 }
 
-static void take_setting(struct settings *s, enum group group, char *line)
+static void take_setting(struct settings *s, char *line)
 {
     cut_comment(line);
     char *value = line;
@@ -132,10 +129,6 @@ static void take_setting(struct settings *s, enum group group, char *line)
         *at = '-';
     }
     const char *flag = cut_prefix(&name);
-    const bool is_tls = dr_starts_with(name, "ssl-") || dr_starts_with(name, "tls-");
-    const bool is_vague = strcmp(name, key_names[VERIFY]) == 0;
-    s->expects_tls |= is_tls && strcmp(name, key_names[MODE]) != 0 &&
-                      (is_vague ? group == DROVER_GROUP : value != NULL && trim(value)[0] != '\0');
     for (enum key k = 0; k < KEY_COUNT; k++) {
         if (strcmp(name, key_names[k]) == 0 && (k >= SSL || (value != NULL && flag == NULL))) {
             s->value[k] = value != NULL  ? dr_arena_strdup(s->arena, unquote(trim(value)))
@@ -150,7 +143,7 @@ static void take_setting(struct settings *s, enum group group, char *line)
     }
 }
 
-static enum group group_of(const struct settings *s, char *line)
+static bool is_our_group(const struct settings *s, char *line)
 {
     const char *const groups[] = {"drover",         s->group,         "client", "client-server",
                                   "client-mariadb", "mariadb-client", "mysql"};
@@ -158,10 +151,10 @@ static enum group group_of(const struct settings *s, char *line)
     const char *name = trim(line + 1);
     for (size_t i = 0; i < sizeof groups / sizeof groups[0]; i++) {
         if (groups[i] != NULL && strcasecmp(name, groups[i]) == 0) {
-            return i < 2 ? DROVER_GROUP : CLIENT_GROUP;
+            return true;
         }
     }
-    return OTHER_GROUP;
+    return false;
 }
 
 static enum dr_code read_file(struct settings *s, const char *path, unsigned depth,
@@ -200,7 +193,7 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
 {
     DR_AUTO(free) char *data = NULL;
     size_t bytes = 0;
-    enum group group = OTHER_GROUP;
+    bool is_ours = false;
     enum dr_code rc = dr_file_load(path, FILE_BYTES_MAX, &data, &bytes, err);
     char *rest = data == NULL ? NULL : data + (strncmp(data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
     while (rc == DR_OK && rest != NULL) {
@@ -210,9 +203,9 @@ static enum dr_code read_file(struct settings *s, const char *path, unsigned dep
         } else if (dr_starts_with(line, "!include")) {
             rc = read_if_safe(s, trim(line + strlen("!include")), depth + 1, err);
         } else if (line[0] == '[') {
-            group = group_of(s, line);
-        } else if (group != OTHER_GROUP && line[0] != ';') {
-            take_setting(s, group, line);
+            is_ours = is_our_group(s, line);
+        } else if (is_ours && line[0] != ';') {
+            take_setting(s, line);
         }
     }
     if (data != NULL) {
@@ -313,22 +306,18 @@ static bool is_tls_off(const struct settings *s)
     if (is_given(s->value[MODE])) {
         return dr_sql_tls_parse(s->value[MODE], &mode) && mode == DR_SQL_TLS_OFF;
     }
-    return s->value[SSL] != NULL && !is_on(s->value[SSL]) && !is_on(s->value[VERIFY]);
+    return s->value[SSL] != NULL && !is_on(s->value[SSL]);
 }
 
-/* "ssl-verify-server-cert" says how to check a certificate, not that there must be one. By itself,
- * and in a group for all clients, it applies only to a server that offers TLS. */
+/* "ssl-verify-server-cert" requires TLS, or whoever answers without it would evade the check. A
+ * socket has no certificate to check. */
 static enum dr_sql_tls tls_of_flags(const struct settings *s, const struct dr_sqldb_url *u,
                                     enum dr_sql_tls mode)
 {
-    const bool verifies = is_on(s->value[VERIFY]);
-    const enum dr_sql_tls tls = verifies ? DR_SQL_TLS_VERIFY_FULL : DR_SQL_TLS_REQUIRE;
-    if (is_tls_off(s) || (!verifies && (!is_on(s->value[SSL]) || is_given(s->value[MODE])))) {
-        return mode;
+    if (is_on(s->value[VERIFY]) && u->socket == NULL) {
+        return DR_SQL_TLS_VERIFY_FULL;
     }
-    const bool is_required = mode >= DR_SQL_TLS_REQUIRE || u->tls >= DR_SQL_TLS_REQUIRE ||
-                             s->expects_tls || is_on(s->value[SSL]) || u->tls_ca != NULL;
-    return is_required || !mariadb_link_lacks_tls(u) ? tls : mode;
+    return is_on(s->value[SSL]) && !is_given(s->value[MODE]) ? DR_SQL_TLS_REQUIRE : mode;
 }
 
 /* Files may ask for more than the default, but never for less. */

@@ -61,26 +61,6 @@ static enum dr_code set_options(struct mariadb_link_conn *c, const struct dr_sql
     return is_ok ? DR_OK : dr_fail(err, DR_INTERNAL, "libmariadb refuses an option");
 }
 
-bool mariadb_link_lacks_tls(const struct dr_sqldb_url *u)
-{
-    /* No certificate passes this, so the attempt ends after the server's greeting. */
-    const struct dr_sqldb_url asking = {.tls = DR_SQL_TLS_VERIFY_FULL,
-                                        .tls_ca = (char *)"/dev/null",
-                                        .connect_s = u->connect_s,
-                                        .read_s = u->connect_s};
-    unsigned long offered = 0;
-    if (u->socket != NULL) {
-        return true;
-    }
-    struct mariadb_link_conn c = {.mysql = mysql_init(NULL)};
-    if (c.mysql != NULL && set_options(&c, &asking, NULL) == DR_OK) {
-        (void)mysql_real_connect(c.mysql, u->host, "", "", NULL, u->port, NULL, 0);
-        (void)mariadb_get_infov(c.mysql, MARIADB_CONNECTION_SERVER_CAPABILITIES, &offered);
-    }
-    mysql_close(c.mysql);
-    return offered != 0 && (offered & CLIENT_SSL) == 0;
-}
-
 static enum dr_code connect_server(struct mariadb_link_conn *c, const struct dr_sqldb_url *u,
                                    struct dr_err *err)
 {

@@ -38,9 +38,6 @@ enum dr_code mariadb_link_fail_conn(struct mariadb_link_conn *c, struct dr_err *
 enum dr_code mariadb_link_fail_stmt(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
                                     struct dr_err *err);
 
-/* driver.c: whether the server answers and offers no TLS. Sends no login. Blocks. */
-bool mariadb_link_lacks_tls(const struct dr_sqldb_url *u);
-
 /* client_file.c: fills in `u`, and appends to `options` (or NULL) what a stored URL must repeat. */
 DR_MUST enum dr_code mariadb_link_fill_url(struct dr_sqldb_url *u, struct dr_str *options,
                                            struct dr_err *err);
