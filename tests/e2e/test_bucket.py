@@ -10,6 +10,7 @@ import os
 import re
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -337,6 +338,51 @@ def installations_share_a_prefix(db):
     assert sorted(found["operation"] for found in ask(db, "archive", "import")["archives"]) == [1, 2]
     for number in "1", "2":
         db.drover("rollback", number, "--yes")
+    assert db.rows(table) == whole
+
+
+def sweep_later(db, code=0):
+    """Expires what the queue would find due in 40 days. Returns whether the bucket is then empty."""
+    with contextlib.closing(sqlite3.connect(f"{db.data}/queue.db")) as queue, queue:
+        queue.execute("UPDATE operations SET archive_until = archive_until - 40 * 86400000")
+    db.drover("archive", "expire", "--due", code=code)
+    return objects() == []
+
+
+@case("sqlite")
+def an_imported_archive_expires_on_its_date(db):
+    table, _ = begin(db)
+    db.purge(table, "id <= 100")
+    shutil.rmtree(db.data)
+    db.drover("archive", "import")
+    assert ask(db, "archive", "expire", "--due")["archives"] == 0
+    db.drover("archive", "expire", "1", "--yes", code=REFUSED)
+    assert sweep_later(db) and len(objects(are_marks=True)) == 2
+    db.drover("health")
+
+
+@case("sqlite")
+def an_importer_keeps_what_the_owner_holds_or_has_gone_on_with(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 500", fault="remote.put.after@5=kill", code=KILLED)
+    owner, importer = db.data, f"{db.folder}-{table}-importer"
+    try:
+        db.data = importer
+        db.drover("archive", "import")
+        assert not sweep_later(db, code=REFUSED)
+        db.data = owner
+        db.drover("run", "1")
+        db.data = importer
+        assert not sweep_later(db, code=(0, REFUSED))
+        shutil.rmtree(importer)
+        db.drover("archive", "import")
+        db.data = owner
+        db.drover("legal-hold", "add", "case", "--url", db.url, "--table", table, "--reason", "case 17")
+        db.data = importer
+        assert not sweep_later(db, code=(0, REFUSED))
+    finally:
+        db.data = owner
+    db.drover("rollback", "1", "--yes")
     assert db.rows(table) == whole
 
 

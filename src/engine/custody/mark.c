@@ -213,7 +213,29 @@ static enum dr_code refuse_copy(struct dr_queue *q, struct dr_err *err)
                      "the bucket. If the copy has replaced it, run drover health --recover --yes");
 }
 
-enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+/* Whether the archive is due for its owner too. The owner may have gone on with the operation since
+ * the import, and then the date in its manifest counts. */
+static bool is_due_for_owner(struct dr_queue *q, const struct dr_op *op)
+{
+    struct dr_manifest manifest = {0};
+    const struct dr_archive_location place = dr_custody_place(q, op);
+    const dr_wall_ms now = dr_wall_now();
+    if (op->archive_until > now) {
+        return false;
+    }
+    const bool is_read = dr_manifest_load(&place, &manifest, NULL) == DR_OK;
+    const json_t *facts = is_read ? manifest.facts : NULL;
+    const bool is_unchanged =
+        strcmp(dr_json_get_string(facts, "status"), dr_op_status_name(op->status)) == 0 &&
+        dr_json_get_integer(facts, "items_done") <= (json_int_t)op->items_done;
+    const bool is_due = dr_json_get_integer(facts, "ended_ms") != 0 &&
+                        (is_unchanged || dr_json_get_integer(facts, "expires_ms") <= now);
+    dr_manifest_fini(&manifest);
+    return is_due;
+}
+
+static enum dr_code check_owner(struct dr_queue *q, const struct dr_op *op, bool is_removal,
+                                struct dr_err *err)
 {
     const struct dr_mark_place owner = {op->origin.archive_url, op->origin.installation,
                                         PATIENT_MS};
@@ -226,17 +248,17 @@ enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, 
         return DR_OK;
     }
     DR_TRY(dr_queue_is_own_installation(q, owner.installation, &is_own, err));
-    if (is_own) {
+    if (is_own || (is_removal && is_due_for_owner(q, op))) {
         return DR_OK;
     }
     enum dr_code rc = dr_mark_load(&owner, &(struct dr_mark){0}, err);
     if (rc == DR_OK && (rc = find_manifest(q, op, err)) == DR_OK) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "the archive of operation %" PRId64 " belongs to another installation, which "
-            "alone may change it. If that one is gone for good, delete %s/" DR_MARK_FOLDER
-            "%s to take over its archives",
-            op->id, owner.location, owner.installation);
+        return dr_fail(err, DR_REFUSED,
+                       "the archive of operation %" PRId64
+                       " belongs to another installation, which "
+                       "may still need it. If that one is gone for good, delete %s/" DR_MARK_FOLDER
+                       "%s to take over its archives",
+                       op->id, owner.location, owner.installation);
     }
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
@@ -245,11 +267,16 @@ enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, 
     return rc;
 }
 
+enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    return check_owner(q, op, false, err);
+}
+
 enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
                                       struct dr_err *err)
 {
     DR_TRY(dr_custody_check_mark_of(q, op, err));
-    return dr_custody_check_owner(q, op, err);
+    return check_owner(q, op, true, err);
 }
 
 void dr_custody_compare_mark(struct dr_queue *q, bool asks_bucket)

@@ -16,7 +16,7 @@ DR_MUST enum dr_code dr_custody_check_mark_of(struct dr_queue *q, const struct d
 /* DR_REFUSED if the archive is another installation's, or that of this state's original. */
 DR_MUST enum dr_code dr_custody_check_owner(struct dr_queue *q, const struct dr_op *op,
                                             struct dr_err *err);
-/* Both checks, before an archive is removed. */
+/* Both checks, before an archive is removed. Another installation's passes once it is due. */
 DR_MUST enum dr_code dr_custody_check_removal(struct dr_queue *q, const struct dr_op *op,
                                               struct dr_err *err);
 /* Only checks that the bucket answers, and is the one that this installation has marked. */
