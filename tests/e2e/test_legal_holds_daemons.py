@@ -41,8 +41,8 @@ def running_daemons_obey_a_new_hold(site):
 
 
 def hold(machine, purge, name, where="id % 3 = 0", code=0):
-    machine.drover("legal-hold", "add", name, "--url", "shop", "--table", purge.name, "--where", where,
-                   "--reason", "case 17", code=code)
+    return machine.drover("legal-hold", "add", name, "--url", "shop", "--table", purge.name, "--where", where,
+                          "--reason", "case 17", code=code)
 
 
 def active(machine):
@@ -192,17 +192,34 @@ def a_data_folder_finds_the_holds_that_its_queue_lacks(site):
 
 
 @case("postgres")
-def only_holds_need_the_bucket(site):
+def only_jobs_under_a_hold_need_the_bucket(site):
     machine, purge = Machine(site, has_key=False), Purge(site)
     secret, machine.env["AWS_SECRET_ACCESS_KEY"] = machine.env["AWS_SECRET_ACCESS_KEY"], "wrong"
     delete(machine, purge)
     assert purge.rows() == purge.kept
     go_back = dump_state(site)
-    hold(machine, purge, "case", code=DENIED)
+    assert not hold(machine, purge, "case")["has_copy"]
+    delete(machine, purge, code=DENIED)
     machine.env["AWS_SECRET_ACCESS_KEY"] = secret
-    hold(machine, purge, "case")
+    assert hold(machine, purge, "case")["has_copy"]
     go_back()
     assert active(machine) == ["case"]
+
+
+@case("postgres")
+def a_hold_from_a_machine_without_keys_is_obeyed_and_copied_by_the_next_job(site):
+    counsel, worker, purge = Machine(site), Machine(site), Purge(site)
+    delete(worker, Purge(site))
+    go_back = dump_state(site)
+    for name in "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY":
+        del counsel.env[name]
+    counsel.env["AWS_EC2_METADATA_DISABLED"] = "true"
+    record = hold(counsel, purge, "case")
+    assert record["active"] and not record["has_copy"] and len(record["warnings"]) == 1, record
+    delete(worker, purge)
+    assert has_left(purge)
+    go_back()
+    assert active(worker) == ["case"]
 
 
 if __name__ == "__main__":

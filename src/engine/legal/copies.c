@@ -122,7 +122,7 @@ static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_er
     return s->rows == NULL ? dr_fail_text(err) : DR_OK;
 }
 
-/* A copy that cannot be written loses nothing yet, so that fails only an `add`. */
+/* A copy that cannot be written loses nothing yet, so only an `add` hears of it. */
 static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, struct dr_err *err)
 {
     char path[DR_REPOSITORY_NAME_BYTES];

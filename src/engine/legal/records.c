@@ -370,6 +370,37 @@ static void dr_auto_addition(struct addition *a)
     json_decref(a->count.warnings);
 }
 
+/* Jobs obey the state, so a hold is in force without its copy, which any later comparison writes.
+ * The state is read last, because a failover may have lost the hold meanwhile. */
+static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *a, json_t **out,
+                                     struct dr_err *err)
+{
+    struct dr_err why = {0};
+    DR_AUTO(json) json_t *record = NULL;
+    const bool has_copy = legal_compare(q, true, a->row.name, &(int64_t){0}, &why) == DR_OK;
+    const enum dr_code rc = find_record(q, a->row.name, &record, err);
+    if (rc != DR_OK && rc != DR_NOT_FOUND) {
+        dr_wrap(err, "legal hold %s is stored, but not confirmed; add it again", a->row.name);
+        return rc;
+    }
+    if (!dr_json_get_flag(record, "active")) {
+        return dr_fail(err, DR_BUSY, "legal hold %s was released or lost meanwhile; add it again",
+                       a->row.name);
+    }
+    json_t *warnings = warnings_of(a);
+    if (!has_copy) {
+        dr_json_push(&warnings,
+                     json_sprintf("it has no copy beside the archives yet, so a restore of the "
+                                  "state can lose it; run drover legal-hold list with access to "
+                                  "the archives to write the copy: %s",
+                                  why.msg));
+    }
+    *out = json_incref(record);
+    dr_json_put(out, "warnings", warnings);
+    dr_json_put(out, "has_copy", json_boolean(has_copy));
+    return *out == NULL ? dr_fail_text(err) : DR_OK;
+}
+
 enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const char *by,
                                json_t **out, struct dr_err *err)
 {
@@ -384,12 +415,5 @@ enum dr_code dr_legal_hold_add(struct dr_queue *q, const json_t *request, const 
     try_compare(q);
     DR_TRY(keep(q, &a, err));
     DR_TRY(await_batches(q, &a, err));
-    const enum dr_code rc = legal_compare(q, true, a.row.name, &(int64_t){0}, err);
-    if (rc != DR_OK) {
-        dr_wrap(err, "legal hold %s is stored, but has no copy yet; add it again", a.row.name);
-        return rc;
-    }
-    DR_TRY(find_record(q, a.row.name, out, err));
-    dr_json_put(out, "warnings", warnings_of(&a));
-    return *out == NULL ? dr_fail_text(err) : DR_OK;
+    return copy_and_confirm(q, &a, out, err);
 }
