@@ -328,3 +328,53 @@ def only_bytes_are_decoded_and_a_placeholder_stays_one(s):
       coders: {store: db, find: {id: id}, people: true}
       snippets: {store: db, find: [{tag: coders.tag}, {tag: coders.pin}]}""")
     s.erase_and_undo(["id=1"], {"coders": "", "snippets": "1 2"})
+
+
+def create_blog(s, rule):
+    """Bob has commented on Ann's novel, and each has written to the other."""
+    def key(column, table, rule="ON DELETE CASCADE"):
+        return f"FOREIGN KEY ({column}) REFERENCES {table} (id) {rule}"
+    s.sql(f"""CREATE TABLE writers (id int PRIMARY KEY, email varchar(40));
+        CREATE TABLE novels (id int PRIMARY KEY, user_id int NOT NULL, {key("user_id", "writers")});
+        CREATE TABLE remarks (id int PRIMARY KEY, novel_id int NOT NULL, user_id int NOT NULL, body varchar(20),
+                              {key("novel_id", "novels", rule)}, {key("user_id", "writers")});
+        CREATE TABLE pictures (id int PRIMARY KEY, remark_id int NOT NULL, {key("remark_id", "remarks", rule)});
+        CREATE TABLE whispers (id int PRIMARY KEY, sender_id int NOT NULL, recipient_id int NOT NULL, body text,
+                               {key("sender_id", "writers")}, {key("recipient_id", "writers", rule)});
+        INSERT INTO writers VALUES (1, 'ann@g'), (2, 'bob@g'), (3, 'cy@g'); INSERT INTO novels VALUES (1, 1), (2, 2);
+        INSERT INTO remarks VALUES (1, 1, 2, 'of bob'), (2, 2, 1, 'of ann'), (3, 2, 3, 'of cy');
+        INSERT INTO pictures VALUES (1, 1), (3, 3);
+        INSERT INTO whispers VALUES (1, 1, 2, 'a'), (2, 2, 1, 'b'), (3, 2, 3, 'c');""")
+
+
+WRITERS = "\n  writers: {store: db, find: {email: email}, %schildren: {novels: delete, %s}}"
+BLOG_WITHOUT_ANN = {"writers": "2 3", "novels": "2", "remarks": "3", "pictures": "3", "whispers": "3"}
+DROP_BLOG = "DROP TABLE whispers; DROP TABLE pictures; DROP TABLE remarks; DROP TABLE novels; DROP TABLE writers;"
+
+
+@case("sqlite", "postgres", "mariadb", long=ALL)
+def shared_rows_of_a_table_that_is_listed_as_delete_go_with_their_parent(s):
+    for rule in "ON DELETE CASCADE", "":
+        create_blog(s, rule)
+        s.write_map(WRITERS % ("", "remarks: delete, whispers: {action: delete}"))
+        assert "of bob" not in s.subject("export", "email=ann@g")
+        facts = s.erase_and_undo(["email=ann@g"], BLOG_WITHOUT_ANN)
+        assert facts["verified"] and facts["others"] == 1, facts
+        s.sql(DROP_BLOG)
+
+
+@case("sqlite")
+def shared_rows_need_a_decision_unless_the_map_deletes_them_and_their_parent(s):
+    create_blog(s, "ON DELETE CASCADE")
+    whispers = "\n  whispers: {store: db, find: [{sender_id: writers.id}%s]}"
+    for places in (WRITERS % ("", "whispers: delete"),
+                   WRITERS % ("", "whispers: delete, remarks: {action: delete, owners: [novel_id, user_id]}"),
+                   WRITERS % ("shared: keep, ", "whispers: delete, remarks: delete"),
+                   WRITERS % ("", "remarks: delete") + whispers % ""):
+        s.write_map(places)
+        s.subject("erase", "email=ann@g", "--yes", code=REFUSED)
+    s.write_map(WRITERS % ("", "remarks: delete") + whispers % ", {recipient_id: writers.id}")
+    assert s.erase_and_undo(["email=ann@g"], BLOG_WITHOUT_ANN)["verified"]
+    s.write_map(WRITERS % ("mask: {email: null}, ", "remarks: delete, whispers: delete"))
+    assert not s.erase_and_undo(["email=ann@g"], {"remarks": "3", "whispers": "1 2 3"})["verified"]
+    s.sql(DROP_BLOG)

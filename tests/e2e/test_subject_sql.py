@@ -413,7 +413,7 @@ def a_mention_is_cleared_and_rows_of_others_need_a_decision(s):
     s.erase_and_undo(["email=ann@x"], {"users": "2 3 4", "topics": "2", "replies": "", "follows": ""})
 
     s.sql("INSERT INTO replies VALUES (3, 1, 2, 'of bob'); INSERT INTO letters VALUES (1, 1, 4, 'to di');")
-    assert shared(s.find("email=ann@x")) == {"replies": 1, "letters": 1}
+    assert shared(s.find("email=ann@x")) == {"letters": 1}
     report = s.subject("export", "email=ann@x")
     assert "of bob" not in report and "to di" not in report
     assert "shared: erase" in s.subject("erase", "email=ann@x", "--yes", code=REFUSED)

@@ -137,10 +137,14 @@ static void decide(struct subject_search *s, struct subject_link *l,
     const bool is_deleted = l->parent->action == DR_SUBJECT_DELETE;
     const bool resets = subject_key_resets(l->key);
     struct subject_site *listed = find_listed(s, l);
+    /* A key that cannot be cleared takes its rows along, unless it is named like a mention. */
+    const bool takes_rows =
+        is_deleted && listed != NULL && !resets && !subject_key_is_nullable(l->table, l->key) &&
+        subject_role_rank(s, r) != SUBJECT_RANK_WEAK && subject_is_plainly_deleted(s, l->table);
     if (listed != NULL && listed->is_mention
             ? listed->root == listed || !subject_mask_releases(listed, l->key)
             : leads_back(s, l, subject_role_given(s, r) == SUBJECT_OWNER) ||
-                  !subject_role_owns(s, r)) {
+                  !(takes_rows || subject_role_owns(s, r))) {
         clear_mention(l);
         l->is_unclear = !resets && subject_role_is_unclear(s, r) && !leads_back(s, l, false);
     } else if (listed != NULL) {
@@ -362,6 +366,43 @@ static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
         }
     }
     c->strangers++;
+}
+
+struct dependents {
+    struct subject_search *search;
+    const struct dr_sql_table *table;
+    json_t *ids;
+};
+
+/* A place with "find" speaks only for the rows that it finds. */
+static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
+{
+    const struct dependents *d = arg;
+    for (size_t i = 0; i < d->search->map->place_count; i++) {
+        const struct subject_site *site = d->search->site[i];
+        if (site->table == d->table && json_object_getn(site->seen, id, bytes) != NULL) {
+            (void)subject_have(d->search,
+                               json_object_setn_nocheck(d->ids, id, bytes, json_true()) == 0);
+        }
+    }
+}
+
+json_t *subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
+{
+    struct dependents found = {s, t, json_object()};
+    const bool has_any = subject_is_plainly_deleted(s, t);
+    for (size_t i = 0; has_any && i < s->link_count; i++) {
+        const struct subject_link *l = s->link[i];
+        const struct dr_sql_foreign_key *k = l->key;
+        if (l->table == t && l->child != NULL && l->parent->action == DR_SUBJECT_DELETE) {
+            json_t *tuples =
+                subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
+            subject_rows_each(s, t, k->child_column, k->columns.count, tuples, take_dependent,
+                              &found);
+            json_decref(tuples);
+        }
+    }
+    return found.ids;
 }
 
 /* Whether rows that were left out would be deleted with their parent, or keep it. */

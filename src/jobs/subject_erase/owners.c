@@ -588,6 +588,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
     j->takes_mentions = site->root == site;
     DR_AUTO(free) struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
     j->takes_mentions = false;
+    DR_AUTO(json) json_t *dependents = NULL;
     const char *id;
     size_t bytes, n = 0;
     json_t *row;
@@ -608,7 +609,10 @@ static void judge_site(struct judge *j, struct subject_site *site)
             touch(s, is_shared && !is_another ? own->who : other);
         }
         if (must_withhold(s, site, other == NULL && own->other == distance)) {
-            withhold(j, site, id, bytes);
+            dependents = dependents != NULL ? dependents : subject_links_dependents(s, site->table);
+            if (json_object_getn(dependents, id, bytes) == NULL) {
+                withhold(j, site, id, bytes);
+            }
         }
         json_decref(other);
     }

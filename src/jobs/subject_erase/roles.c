@@ -95,6 +95,23 @@ bool subject_names_owners(const struct subject_search *s, const struct dr_sql_ta
     return false;
 }
 
+bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t)
+{
+    bool is_listed = false;
+    for (size_t i = 0; t != NULL && i < s->map->place_count; i++) {
+        const struct dr_subject_place *p = s->site[i]->place;
+        if (s->site[i]->table != t) {
+            continue;
+        }
+        if (p->action != DR_SUBJECT_DELETE || p->owners != NULL || p->mentions != NULL ||
+            p->sharing != DR_SUBJECT_UNDECIDED) {
+            return false;
+        }
+        is_listed = true;
+    }
+    return is_listed && !s->wants_items && !subject_is_anchor(s, t);
+}
+
 enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r)
 {

@@ -327,6 +327,10 @@ enum subject_role subject_role_given(const struct subject_search *s,
                                      const struct subject_reference *r);
 /* Whether the map has "owners" for the table, or with NULL for any. */
 bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t);
+/* Whether the map says "delete" of the table, and nothing about whose its rows are. They then go
+ * with their parent, whoever else has a share in them. Never true of a table of people, or for an
+ * export. */
+bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);
 /* Whether it is a nullable key, not to the people, that only the map could make an owner. */
@@ -377,6 +381,9 @@ void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, c
 /* Whether an SQL job of subject_jobs selects no row now, which is much cheaper to ask than to plan
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);
+/* The ids of the rows that go even if they are shared: their table is plainly deleted, and so is a
+ * row that they refer to. An object; release it. */
+json_t *subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses if rows that nobody erases would keep a row from being deleted. */
 void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */
