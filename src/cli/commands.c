@@ -576,8 +576,8 @@ static const struct dr_command other_commands[] = {
      dr_cli_subject_map_options, .action = dr_cli_subject_map, .reach.why_local = drafts},
     {"subject check", "", 0, 0, "fail if a table that looks personal is in no map",
      "Looks at the SQL and MongoDB stores of the maps. Exits with 13 if a table is left out, or if "
-     "a "
-     "place's table does not exist. It changes nothing (docs/guides/erasure.md).",
+     "a place's table does not exist. Doubtful columns are warnings, unless --fail-on or the map's "
+     "fail_on names their type. It changes nothing (docs/guides/erasure.md).",
      dr_cli_subject_check_options, .action = dr_cli_subject_check, .reach.why_local = drafts},
     {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "

@@ -4,7 +4,9 @@
 
 #include <string.h>
 
+#include "base/json_build.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "care/draft/draft.h"
 #include "care/policy/policy.h"
 #include "engine/schema/schema.h"
@@ -34,6 +36,8 @@ const struct dr_option dr_cli_subject_check_options[] = {
      .is_url = true},
     {"database", "NAME", "the database or schema of --url (default: the URL's; PostgreSQL: all)",
      .type = DR_OPT_TEXT},
+    {"fail-on", "TYPE", "fail for warnings of this type, or for all; may be repeated", DR_OPT_TEXT,
+     .is_many = true},
     {0},
 };
 
@@ -104,10 +108,14 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
                                  int *exit_out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
+    DR_AUTO(str) struct dr_str warnings = {0};
     DR_AUTO(json) json_t *result = NULL;
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
-    DR_TRY(dr_draft_check_maps(query, &result, &text, err));
+    DR_TRY(dr_draft_check_maps(query, &result, &text, &warnings, err));
+    for (char *rest = warnings.data; rest != NULL && rest[0] != '\0';) {
+        dr_cli_warn("%s", strsep(&rest, "\n"));
+    }
     if (c->is_json) {
         DR_TRY(dr_cli_put_json(json_incref(result), err));
     } else {
@@ -128,8 +136,16 @@ static enum dr_code put_findings(struct dr_cli *c, const struct dr_coverage_quer
 static enum dr_code check_maps(struct dr_cli *c, struct dr_subject_map **map,
                                struct dr_draft_source *source, int *exit_out, struct dr_err *err)
 {
-    struct dr_coverage_query query = {.map = map, .source = source};
+    DR_AUTO(json) json_t *fail_on = json_array();
+    struct dr_coverage_query query = {.map = map, .source = source, .fail_on = fail_on};
     c->place = DR_AT_NOTHING;
+    for (uint32_t i = 0; dr_args_nth(c->args, "fail-on", i) != NULL; i++) {
+        const char *type = dr_args_nth(c->args, "fail-on", i);
+        if (!dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {
+            return dr_fail(err, DR_USAGE, "--fail-on must be one of: " DR_SUBJECT_FINDING_TYPES);
+        }
+        DR_TRY(dr_json_add(fail_on, json_string(type), err));
+    }
     for (uint32_t i = 0; i == 0 || dr_args_nth(c->args, "map", i) != NULL; i++) {
         DR_TRY(dr_subject_map_load(dr_args_nth(c->args, "map", i), &map[query.map_count++], err));
     }

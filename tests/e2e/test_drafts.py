@@ -11,7 +11,7 @@ from sql_site import open_site
 import yaml
 from mongo_bson import Date, Long, Oid
 from redis_site import Site as RedisSite
-from harness import DROVER, INPUT, STORE, case, run_cases, run_drover
+from harness import DROVER, INPUT, STORE, USAGE, case, run_cases, run_drover
 
 FOUND = 13
 ODD = ["no", "010", "a: b #c", "it's \"x\" {y}", "two\nlines\u202e", "größe"]
@@ -167,7 +167,8 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
     def check(places, *excused, code=FOUND):
         places = {"users": {"find": {"email": "email"}}, **places}
         return findings(site.home, "--map", save(site.home, "doubts.json", {
-            "identities": ["email"], "places": {name: {"store": "shop", **place} for name, place in places.items()},
+            "identities": ["email"], "fail_on": ["all"],
+            "places": {name: {"store": "shop", **place} for name, place in places.items()},
             "not_personal": {"shop": dict.fromkeys([*ODD, "events", "suppliers", *excused], "test data")}}), code=code)
     doubts = {("polymorphic", "tags"), ("polymorphic", "admin_log"), ("key_value", "postmeta"), ("json", "hooks")}
     settled = {"gifts": {"find": {"guest_email": "email"}}, "hooks": {"find": {"payload.to": "email"}},
@@ -186,6 +187,33 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
             ("review", "letters"), ("review", "gifts")}
     finally:
         site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
+
+
+@case("postgres")
+def doubts_are_warnings_unless_the_map_or_an_option_asks_for_them(site):
+    def check(*words, place=None, code=0, **more):
+        users = {"store": "shop", "database": "blog", "find": {"email": "email"}, **(place or {})}
+        name = save(site.home, "m.json", {"identities": ["email"], "places": {"users": users}, **more, "not_personal": {
+            "shop": dict.fromkeys([*ODD, "events", "suppliers", "users", "orders", "parcels"], "test data")}})
+        text = drover(site.home, "subject", "check", "--map", name, *words, "--json", code=code)
+        answer = json.loads(text) if code in (0, FOUND) else {}
+        return [{one["table"] for one in answer.get(key, ())} for key in ("findings", "warnings")]
+    site.sql("""CREATE SCHEMA blog; SET search_path = blog; CREATE TABLE users (id int PRIMARY KEY, email text);
+        CREATE TABLE tags (owner_type text, owner_id int); CREATE TABLE hooks (payload json);
+        CREATE TABLE carts (id_customer int); CREATE MATERIALIZED VIEW top AS SELECT email FROM users;""")
+    doubts = {"tags", "hooks", "carts", "top"}
+    try:
+        assert check() == check(place={"people": True}, fail_on=[]) == [set(), doubts]
+        assert check(fail_on=["json"], code=FOUND) == [{"hooks"}, doubts - {"hooks"}]
+        assert check("--fail-on", "unmapped", "--fail-on", "json", code=FOUND) == [doubts - {"tags"}, {"tags"}]
+        assert check("--fail-on", "all", code=FOUND) == check(place={"people": True}, code=FOUND) == [doubts, set()]
+        assert check(place={"review": "ask the team"}, code=FOUND) == [{"users"}, doubts]
+        asked = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "blog")["fail_on"]
+        assert check(fail_on=asked, code=FOUND) == [doubts, set()]
+        check("--fail-on", "jsno", code=USAGE)
+        check(fail_on=["jsno"], code=INPUT)
+    finally:
+        site.sql("DROP SCHEMA blog CASCADE;")
 
 
 @case("sqlite")

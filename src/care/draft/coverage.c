@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds what maps leave out: tables that look personal, and columns that may name a person. Any
- * thread. */
+ * thread.
+ *
+ * A check that passes must go on passing while the map and the schema stay the same. So a new way
+ * to find something gives a warning, unless "fail_on" asks for its type. */
 #include <sys/stat.h>
 
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "care/draft/draft_private.h"
 #include "obs/log.h"
 
@@ -14,9 +18,9 @@ enum { URL_BYTES = 4096 };
 struct check {
     const struct dr_coverage_query *query;
     json_t *seen; /* [url, database] of what has been checked */
-    json_t *findings;
+    json_t *findings, *warnings;
     json_int_t tables, covered, excused;
-    struct dr_str *text;
+    struct dr_str *text, *warning_text;
 };
 
 /* The store that is being looked at. */
@@ -38,13 +42,42 @@ static bool is_same_store(const char *a, const char *b)
     return strcmp(x, y) == 0 || dr_url_is_same_place(x, y);
 }
 
-/* Takes `columns`. */
-static void add_finding(struct check *c, const char *type, const char *store, const char *database,
-                        const char *table, json_t *columns, const char *place)
+static bool has_type(const json_t *types, const char *type)
 {
-    dr_json_push(&c->findings, json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store",
-                                         store, "database", database, "table", table, "columns",
-                                         columns, "place", place));
+    bool has = false;
+    for (size_t i = 0; !has && i < json_array_size(types); i++) {
+        const char *listed = json_string_value(json_array_get(types, i));
+        has = strcmp(listed, type) == 0 || strcmp(listed, "all") == 0;
+    }
+    return has;
+}
+
+/* The keys that say whose a row is came together with these types, and so imply them. */
+static bool map_fails_on(const struct dr_subject_map *m, const char *type)
+{
+    bool has_roles = false;
+    for (uint32_t i = 0; m->fail_on == NULL && i < m->place_count; i++) {
+        const struct dr_subject_place *p = m->place[i];
+        has_roles |= p->people != NULL || p->owners != NULL || p->mentions != NULL;
+    }
+    return has_roles ? dr_is_listed(type, "unmapped unsearched polymorphic key_value json")
+                     : has_type(m->fail_on, type);
+}
+
+/* Takes `columns`. Returns the text that the finding's line belongs in. */
+static struct dr_str *add_finding(struct check *c, const char *type, bool always_fails,
+                                  const char *store, const char *database, const char *table,
+                                  json_t *columns, const char *place)
+{
+    bool fails = always_fails || has_type(c->query->fail_on, type);
+    for (size_t i = 0; !fails && i < c->query->map_count; i++) {
+        fails = map_fails_on(c->query->map[i], type);
+    }
+    dr_json_push(fails ? &c->findings : &c->warnings,
+                 json_pack("{s:s, s:s, s:s?, s:s?, s:o, s:s?}", "type", type, "store", store,
+                           "database", database, "table", table, "columns", columns, "place",
+                           place));
+    return fails ? c->text : c->warning_text;
 }
 
 /* The table of a place in this store, or NULL. */
@@ -131,7 +164,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
     } else if (table == NULL && p->kind == DR_SUBJECT_SQL && is_same_store(p->url, s->url) &&
                (has_all_schemas || strcmp(home, here) == 0)) {
-        add_finding(c, "missing", s->name, home, p->table, json_array(), p->where);
+        add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: there is no table ", p->where);
         draft_add_name(c->text, p->table);
         dr_str_addf(c->text, " in %s\n", s->name);
@@ -197,6 +230,17 @@ static void mark_excuses(const struct site *s, const struct dr_subject_map *m)
     }
 }
 
+/* False for a materialized view, and for a table whose only sign is a column like "id_user". */
+static bool is_plainly_personal(const json_t *table, const json_t *names)
+{
+    bool is_plain = false;
+    for (size_t i = 0; !is_plain && i < json_array_size(names); i++) {
+        const json_t *column = draft_column(table, json_string_value(json_array_get(names, i)));
+        is_plain = strncasecmp(name_of(column), "id", 2) != 0 || !dr_guess_names_a_person(column);
+    }
+    return is_plain && !dr_json_get_flag(table, "is_view");
+}
+
 static void judge(struct check *c, const struct site *s, const json_t *table)
 {
     DR_AUTO(json) json_t *columns = draft_personal_columns(table);
@@ -206,26 +250,28 @@ static void judge(struct check *c, const struct site *s, const json_t *table)
     } else if (dr_json_get_flag(table, "is_excused")) {
         c->excused++;
     } else if (columns == NULL || json_array_size(columns) > 0) {
-        add_finding(c, "unmapped", s->name, database_of(table), name_of(table),
-                    json_incref(columns), NULL);
-        dr_str_addf(c->text, "%s: ", s->name);
-        draft_add_table(c->text, s->outline, table);
-        draft_add_names(c->text,
+        struct dr_str *text =
+            add_finding(c, "unmapped", is_plainly_personal(table, columns), s->name,
+                        database_of(table), name_of(table), json_incref(columns), NULL);
+        dr_str_addf(text, "%s: ", s->name);
+        draft_add_table(text, s->outline, table);
+        draft_add_names(text,
                         dr_json_get_flag(table, "is_view") ? " is a materialized view, and has "
                                                            : " is in no map, but has ",
                         columns);
-        dr_str_addc(c->text, '\n');
+        dr_str_addc(text, '\n');
     }
     for (size_t i = 0;
          !dr_json_get_flag(table, "is_excused") && i < json_array_size(columns_of(table)); i++) {
         const json_t *column = json_array_get(columns_of(table), i);
         const struct draft_doubt *doubt = draft_doubt_about(s->outline, table, column);
         if (doubt != NULL) {
-            add_finding(c, doubt->type, s->name, database_of(table), name_of(table),
-                        json_pack("[s]", name_of(column)), NULL);
-            dr_str_addf(c->text, "%s: ", s->name);
-            draft_add_column(c->text, s->outline, table, name_of(column));
-            dr_str_addf(c->text, " %s\n", doubt->text);
+            struct dr_str *text =
+                add_finding(c, doubt->type, false, s->name, database_of(table), name_of(table),
+                            json_pack("[s]", name_of(column)), NULL);
+            dr_str_addf(text, "%s: ", s->name);
+            draft_add_column(text, s->outline, table, name_of(column));
+            dr_str_addf(text, " %s\n", doubt->text);
         }
     }
 }
@@ -277,7 +323,7 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
                                 struct dr_err *err)
 {
     if (p->review != NULL) {
-        add_finding(c, "review", p->store, p->database, p->table, json_array(), p->where);
+        add_finding(c, "review", true, p->store, p->database, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
     }
     if (p->kind == DR_SUBJECT_MONGODB) {
@@ -322,10 +368,15 @@ static enum dr_code check_all(struct check *c, struct dr_err *err)
 }
 
 enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
-                                 struct dr_str *text_out, struct dr_err *err)
+                                 struct dr_str *text_out, struct dr_str *warnings_out,
+                                 struct dr_err *err)
 {
-    struct check c = {
-        .query = query, .seen = json_array(), .findings = json_array(), .text = text_out};
+    struct check c = {.query = query,
+                      .seen = json_array(),
+                      .findings = json_array(),
+                      .warnings = json_array(),
+                      .text = text_out,
+                      .warning_text = warnings_out};
     enum dr_code rc = check_all(&c, err);
     *out = NULL;
     if (rc == DR_OK) {
@@ -333,11 +384,12 @@ enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t *
                     "tables: %lld, in a map: %lld, marked as not personal: %lld, findings: %zu\n",
                     (long long)c.tables, (long long)c.covered, (long long)c.excused,
                     json_array_size(c.findings));
-        *out = json_pack("{s:I, s:I, s:I, s:O}", "tables", c.tables, "covered", c.covered,
-                         "not_personal", c.excused, "findings", c.findings);
+        *out = json_pack("{s:I, s:I, s:I, s:O, s:O}", "tables", c.tables, "covered", c.covered,
+                         "not_personal", c.excused, "findings", c.findings, "warnings", c.warnings);
         rc = *out == NULL ? dr_fail_text(err) : DR_OK;
     }
     json_decref(c.findings);
+    json_decref(c.warnings);
     json_decref(c.seen);
     return rc;
 }

@@ -25,9 +25,11 @@ struct dr_coverage_query {
     size_t map_count;
     const struct dr_draft_source *source; /* further stores, which no map needs to name */
     size_t source_count;
+    const json_t *fail_on; /* types of finding, beside those of the maps; or NULL */
 };
-/* {"tables", "covered", "not_personal": counts, "findings": [{"type", "store", "database", "table",
- * "columns", "place"}]}; docs/guides/erasure.md has the types. `text_out` gets the same for people.
- */
+/* {"tables", "covered", "not_personal": counts, "findings" and "warnings": [{"type", "store",
+ * "database", "table", "columns", "place"}]}; docs/guides/erasure.md has the types. `text_out` and
+ * `warnings_out` get the same for people, one a line. */
 DR_MUST enum dr_code dr_draft_check_maps(const struct dr_coverage_query *query, json_t **out,
-                                         struct dr_str *text_out, struct dr_err *err);
+                                         struct dr_str *text_out, struct dr_str *warnings_out,
+                                         struct dr_err *err);

@@ -602,6 +602,8 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
     }
     dr_str_addf(out, "%sidentities: [%s%s%s]\n\n", heading, d.has_email ? "email" : "",
                 d.has_email && d.has_id ? ", " : "", d.has_id ? d.id_identity : "");
+    dr_str_add(out, "# What makes `drover subject check` fail instead of warn.\n"
+                    "fail_on: [unmapped, unsearched, polymorphic, key_value, json]\n\n");
     if (!is_named) {
         dr_str_add(out, "stores:\n");
         draft_add_store(out, "  ", d.store, source->url);

@@ -168,6 +168,10 @@ map: &map
     identities: {<<: *texts, description: what a request names a person by}
     stores: {<<: *object, description: URLs by name, additionalProperties: *text}
     places: {<<: *object, description: where people are stored, additionalProperties: {allOf: [*place, {required: [store]}]}}
+    fail_on:
+      type: array
+      description: the findings that make `subject check` fail instead of warn
+      items: {<<: *text, enum: [unmapped, missing, review, unsearched, polymorphic, key_value, json, all]}
     not_personal:
       <<: *object
       description: for each store the tables that `subject check` accepts; each with a reason

@@ -19,6 +19,7 @@
 #include "store/mask.h"
 
 enum { BLOCK_BYTES = 16 * 1024, URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000 };
+enum { FAIL_ON_MAX = 64 };
 
 static char default_path[PATH_MAX], default_folder[PATH_MAX];
 
@@ -498,6 +499,18 @@ static enum dr_code check_not_personal(struct map_reader *r)
     return DR_OK;
 }
 
+static enum dr_code check_fail_on(struct map_reader *r)
+{
+    for (size_t i = 0; i < json_array_size(r->map->fail_on); i++) {
+        const char *type = json_string_value(json_array_get(r->map->fail_on, i));
+        if (type == NULL || !dr_is_listed(type, DR_SUBJECT_FINDING_TYPES)) {
+            return dr_yaml_fail(r->document, NULL, "fail_on", r->err,
+                                "expected a list of these types: " DR_SUBJECT_FINDING_TYPES);
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code read_map(struct map_reader *r)
 {
     struct dr_subject_map *m = r->map;
@@ -511,6 +524,7 @@ static enum dr_code read_map(struct map_reader *r)
     (void)dr_jr_object(&jr, "stores", false, &r->stores);
     (void)dr_jr_object(&jr, "places", true, &places);
     (void)dr_jr_object(&jr, "not_personal", false, &m->not_personal);
+    (void)dr_jr_array(&jr, "fail_on", false, FAIL_ON_MAX, &m->fail_on);
     DR_TRY(finish_object(r, &jr));
     json_object_foreach((json_t *)r->stores, name, url)
     {
@@ -519,6 +533,7 @@ static enum dr_code read_map(struct map_reader *r)
         }
     }
     DR_TRY(check_not_personal(r));
+    DR_TRY(check_fail_on(r));
     if (json_object_size(places) == 0) {
         DR_TRY(dr_yaml_fail(r->document, NULL, "places", r->err, "name at least one place"));
     }

@@ -106,7 +106,11 @@ struct dr_subject_map {
     struct dr_subject_place **place; /* sources and roots come before those that need them */
     /* "not_personal": {STORE: {TABLE: REASON}}, which `subject check` accepts; or NULL. */
     const json_t *not_personal;
+    const json_t *fail_on; /* the types of finding that `subject check` fails for; or NULL */
 };
+
+/* What "fail_on" and --fail-on accept. */
+#define DR_SUBJECT_FINDING_TYPES "unmapped missing review unsearched polymorphic key_value json all"
 
 /* Parses YAML or JSON. `name` is shown in messages. DR_INPUT, with the line, for a mistake, a
  * cycle, an unknown store, or a place that no identity reaches. */
