@@ -554,8 +554,8 @@ def another_server_without_the_mark_is_refused(db):
     with proxy_with():
         db.drover(*jobs[200], code=REFUSED)
         db.drover("run", "1", "--yes", code=BLOCKED)
-        db.drover("legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 999", "--reason", "x",
-                  code=REFUSED)
+        assert not ask(db, "legal-hold", "add", "x", "--url", db.url, "--table", table, "--where", "id = 999",
+                       "--reason", "x")["has_copy"]
         assert db.rows(table) == whole and not objects() + objects(are_marks=True)
         s3(f"/drover/{mark}", "-X", "PUT", "-d", "")  # as the message advises
         db.drover(*jobs[200])

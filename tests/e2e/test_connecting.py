@@ -175,6 +175,8 @@ def the_option_file_fills_in_the_url(db):
     db.reaches("mysql://drover@/drover")
     db.admin("CREATE USER open; GRANT ALL ON drover.* TO open;")
     db.reaches(f"mysql://open@{db.address}/drover")  # has no password
+    db.write(".my.cnf", f"[client]\nsocket={db.folder}/sql.sock\npassword={db.password}\nssl-verify-server-cert\n")
+    db.reaches("mysql://drover@/drover")
     assert db.count() == 20
 
 
