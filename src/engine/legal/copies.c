@@ -11,6 +11,7 @@
 
 #include "archive/remote/remote.h"
 #include "base/json_build.h"
+#include "base/version.h"
 #include "base/words.h"
 #include "engine/custody/mark.h"
 #include "engine/legal/legal_private.h"
@@ -60,7 +61,9 @@ static void take_row(void *arg, const struct dr_legal_row *row)
     (void)snprintf(id, sizeof id, "%" PRId64 ".%.*s.%s", row->added_at,
                    (int)strcspn(row->name, "~"), row->name,
                    row->released_at == 0 ? "added" : "released");
-    dr_json_put(arg, id, json_pack(COPY_FORMAT, COPY_MEMBERS(row->)));
+    json_t *copy = json_pack(COPY_FORMAT, COPY_MEMBERS(row->));
+    dr_json_put(&copy, "format", json_integer(DROVER_FORMAT));
+    dr_json_put(arg, id, copy);
 }
 
 static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const char *name,
@@ -76,6 +79,10 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     DR_TRY(text == NULL ? dr_fail_nomem(err)
                         : r->ops->get(r, path, 0, text, bytes + 1, &bytes, err));
     DR_AUTO(json) json_t *copy = json_loadb(text, bytes, 0, NULL);
+    if (dr_json_get_integer(copy, "format") > DROVER_FORMAT) {
+        return dr_fail(err, DR_UNSUPPORTED, "%s: needs a newer drover",
+                       r->ops->locate(r, path, shown, sizeof shown));
+    }
     if (json_unpack(copy, COPY_FORMAT, COPY_MEMBERS(&row.)) != 0) {
         return dr_fail(err, DR_CORRUPT, "%s: is damaged; add that hold again, and remove this copy",
                        r->ops->locate(r, path, shown, sizeof shown));
