@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick */
+/* labels: quick */
 /* The S3 client and its repository on a real server, SeaweedFS. */
 #include <pthread.h>
 

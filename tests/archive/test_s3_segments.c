@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick tsan threads=src/archive/remote/request.c */
+/* labels: quick tsan threads=src/archive/remote/request.c */
 /* Segments in a bucket: which pieces count, writers that overlap, and reading ahead. */
 #include <setjmp.h>
 #include <stdarg.h>

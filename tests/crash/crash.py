@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core slow short='--random 60' long='--random 5000 --seed {seed}'
+# labels: core='--random 0 --only (erase|restore).*' plain='--only (?!erase|restore).*'
+# labels: slow short='--random 60' long='--random 5000 --seed {seed}'
 """Kill drover with SIGKILL at every named fault point and at random moments, go on, compare.
 
-usage: crash.py BUILD [--random N] [--rows N] [--seed N] [--only POINT] [--lanes N]
+usage: crash.py BUILD [--random N] [--rows N] [--seed N] [--only POINTS] [--lanes N]
+
+POINTS is a regular expression for the names of fault points. With it, --random 0 leaves out the random kills.
 
 Three jobs take turns: a tenant is dropped, dropped with its emptied tables, and purged by a filter with a
 temporary index. Each trial starts from the same sample cluster. After the kill the operation is continued until it
@@ -19,6 +22,7 @@ import itertools
 import os
 import queue
 import random
+import re
 import shutil
 import signal
 import sqlite3
@@ -309,8 +313,8 @@ def kill_at_points(lanes, kind, points, only, nths, paired=False):
     """Every named point, in the run and in the rollback; if `paired`, one of each in the same trial.
     Returns the number of kills."""
     todo, tally = queue.SimpleQueue(), Tally()
-    runs, rollbacks = ([f"{point}@{nth}" for point in sorted(found) if not only or only == point for nth in nths]
-                       for found in points)
+    runs, rollbacks = ([f"{point}@{nth}" for point in sorted(found) if re.fullmatch(only or ".*", point)
+                        for nth in nths] for found in points)
     for pair in itertools.zip_longest(runs, rollbacks if paired else [None] * len(runs) + rollbacks):
         todo.put(pair)
 
@@ -369,7 +373,7 @@ def main():
         for kind, where, nths in (("drop", points["drop"], (1, 4)), ("tables", beyond["tables"], (1, 2)),
                                   ("purge", beyond["purge"], (1, 2))):
             kills += kill_at_points(lanes, kind, where, args.only, nths)
-        k = kill_at_random(lanes, args.seed, took, 0 if args.only else args.random)
+        k = kill_at_random(lanes, args.seed, took, args.random)
         print(f"crash: {kills + k} kills, {k} of them at random (seed {args.seed})")
     finally:
         shutil.rmtree(bench.top, ignore_errors=True)

@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core slow short='--random 15' long='--random 2000 --long --kind mariadb --seed {seed}'
+# labels: core='--random 0 --only (erase|restore|store).*' plain='--only (?!erase|restore|store).*'
+# labels: slow short='--random 15' long='--random 2000 --long --kind mariadb --seed {seed}'
 # labels: long='--random 2000 --long --kind postgres --seed {seed}'
 # labels: long='--random 2000 --long --kind mysql --seed {seed}'
 """As crash.py does on SQLite: kill drover at every fault point and at random moments while it purges
 a table on an SQL server, go on, compare.
 
-usage: crash_sql.py BUILD [--long] [--random N] [--rows N] [--seed N] [--only POINT] [--kind KIND]... [--lanes N]
+usage: crash_sql.py BUILD [--long] [--random N] [--rows N] [--seed N] [--only POINTS] [--kind KIND]... [--lanes N]
 
 After a run the table holds what the database's own DELETE leaves; after a rollback all of it is as
 before, column for column. --random is the number of random kills on each database. Trials go in lanes
@@ -179,7 +180,7 @@ def crash(build, kind, args):
         points, took = {}, {}
         for name in bench.kinds:
             points[name], took[name] = learn_points(lanes[0], name)
-            if not args.long and not args.only and kind != args.kind[0]:
+            if not args.long and kind != args.kind[0]:
                 points[name] = [{point for point in found if not point.startswith(SAME_ON_ALL)}
                                 for found in points[name]]
         print(f"crash: {kind}: {len(points['number'][0])} fault points in a run, "
@@ -187,9 +188,8 @@ def crash(build, kind, args):
         beyond = [points["text"][i] - points["number"][i] for i in (0, 1)]
         for name, where, nths in (("number", points["number"], (1, 4)), ("text", beyond, (1, 2))):
             kills += kill_at_points(lanes, name, where, args.only, nths, paired=True)
-        if not args.only:
-            k = kill_at_random(lanes, args.seed, took, args.random)
-            print(f"crash: {kills + k} kills on {kind}, {k} of them at random (seed {args.seed})")
+        k = kill_at_random(lanes, args.seed, took, args.random)
+        print(f"crash: {kills + k} kills on {kind}, {k} of them at random (seed {args.seed})")
     except Failed as e:
         truth(f"crash: {kind}:", False, e)
     finally:
