@@ -9,6 +9,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests" / "support"))
 from daemons_site import Machine, Site, until  # type: ignore[import]  # noqa: E402
+from harness import start_over  # type: ignore[import]  # noqa: E402
 from s3_client import why_no_bucket  # type: ignore[import]  # noqa: E402
 
 ROWS, BATCH, IDLE_DAEMONS, IDLE_SECONDS = 1000, 100, 10, 10
@@ -31,7 +32,7 @@ def submit(site: Site, operations: int, rate: int = 0) -> None:
 
 def seconds_for(site: Site, daemons: int, operations: int, latency_ms: int) -> float:
     """From the first step to the last. The operations are paused until all daemons have joined."""
-    site.reset()
+    start_over(site)
     submit(site, operations)
     site.shop_gate.watch = lambda _: time.sleep(latency_ms / 1000)
     site.ask(f"UPDATE operations SET wish = {WISH_PAUSE}")
@@ -49,7 +50,7 @@ def seconds_for(site: Site, daemons: int, operations: int, latency_ms: int) -> f
 
 def takeover_seconds(site: Site, is_orderly: bool) -> float:
     """From the signal until another daemon has saved progress."""
-    site.reset()
+    start_over(site)
     submit(site, 1, rate=20)
     owner = Machine(site).start(*WORK)
     until(lambda: site.column(1, "items_done"))
@@ -64,7 +65,7 @@ def takeover_seconds(site: Site, is_orderly: bool) -> float:
 
 def idle_statements(site: Site) -> float:
     """Per second, BEGIN and COMMIT included, as the server logs them."""
-    site.reset()
+    start_over(site)
     submit(site, 3)
     for _ in range(IDLE_DAEMONS):
         Machine(site, config={"notify": {"command": "cat"}}).start()

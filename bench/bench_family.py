@@ -19,6 +19,7 @@ from bench_sql import OPTIONS
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests" / "family"))
 from family_shop import CHILDREN, Application, Site, create_shop  # type: ignore[import]  # noqa: E402
+from harness import start_over  # type: ignore[import]  # noqa: E402
 
 SCRIPT_USERS = 500  # 10,000 rows, like drover's largest batch
 
@@ -76,7 +77,7 @@ def measure(site: Any, users: int) -> None:
     limit = 0.0
     contestants: tuple[Any, ...] = (cascade, level_by_level, *[drover_granted] * (site.kind == "postgres"), drover)
     for contestant in contestants:
-        site.reset()
+        start_over(site)
         create_shop(site, 2 * users)
         site.sql({"mariadb": "ANALYZE TABLE " + ",".join(site.tables), "postgres": "VACUUM ANALYZE",
                   "sqlite": "PRAGMA foreign_keys = ON; PRAGMA synchronous = FULL"}[site.dialect])

@@ -13,7 +13,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
-from sql_database import HERE, Database  # noqa: E402
+from sql_database import Database, renew_sqlite  # noqa: E402
 from sql_wire import SqlError, Sqlite  # noqa: E402
 from harness import start_command  # noqa: E402
 
@@ -41,10 +41,7 @@ class Site:
         self.url = self.server.url if self.server else f"sqlite:{folder}/app.db"
         if kind == "mysql":  # its TLS would hide statements from proxies, and costs more than most cases
             self.url += "?sslmode=disable"
-        pathlib.Path(folder, "app.db").touch()
-        self.db = self.connect()
-        self.tables = []
-        self.reset()
+        self.db, self.tables = None, []
 
     def connect(self):
         return self.server.connect() if self.server else Sqlite(f"{self.folder}/app.db", 300)
@@ -71,7 +68,8 @@ class Site:
         return self.url.replace(f":{self.server.port}/", f":{proxy.port}/")
 
     def close(self):
-        self.db.close()
+        if self.db:
+            self.db.close()
         if self.server:
             self.server.stop()
 
@@ -79,11 +77,18 @@ class Site:
         """A new data folder, so that the next operation is number 1."""
         self.data = tempfile.mkdtemp(dir=self.folder)
 
+    def renew(self):
+        if self.db:
+            self.db.close()
+        if self.server:
+            self.server.renew()
+        else:
+            renew_sqlite(f"{self.folder}/app.db")
+
     def reset(self):
-        self.sql({"mariadb": "DROP DATABASE drover; CREATE DATABASE drover CHARSET utf8mb4; USE drover",
-                  "postgres": "DROP SCHEMA public CASCADE; CREATE SCHEMA public",
-                  "sqlite": "".join(f"DROP TABLE IF EXISTS {t};" for t in self.tables)
-                  + "PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF"}[self.dialect])
+        self.db = self.connect()
+        if self.kind == "sqlite":
+            self.sql("PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF")
         self.tables = []
         self.forget()
 
@@ -223,8 +228,7 @@ class Backup:
     def while_stopped(self, how, command):
         def control(verb):
             if self.site.server:
-                subprocess.run([HERE / "sql_server.sh", verb, self.site.server.folder], check=True,
-                               stdout=subprocess.DEVNULL)
+                self.site.server.tell(verb)
         self.site.db.close()
         control(how)
         subprocess.run(command, shell=True, check=True)

@@ -118,15 +118,18 @@ class Site:
                 gate.close()
         self.machines = []
 
-    def reset(self):
-        """An empty state, and an empty prefix of the bucket."""
+    def renew(self):
+        """No machines, an empty state and an empty shop."""
         self.remove_machines()
-        self.shop_gate.watch = None
+        self.shop_gate.watch = self.link = None
+        self.state.renew()
+        self.shop.renew()
+
+    def reset(self):
+        """A new folder, and with it an empty prefix of the bucket."""
         self.rounds += 1
         self.folder = self.root / f"round-{self.rounds}"
         self.folder.mkdir()
-        self.state.sql("DROP SCHEMA IF EXISTS drover_state CASCADE;")
-        self.link = None
 
     def close(self):
         self.remove_machines()
@@ -168,7 +171,7 @@ class Site:
 
     def control_state(self, what):
         """See sql_server.sh: crash, halt, again."""
-        subprocess.run([HERE / "sql_server.sh", what, self.state.folder], check=True, stdout=subprocess.DEVNULL)
+        self.state.tell(what)
         self.link = None
 
     def administer(self, sql):

@@ -210,14 +210,22 @@ def case(*kinds, long=()):
     return register
 
 
+def start_over(site):
+    """Gives the site an empty database and data folder, and then the suite's fixtures. A case may call it too."""
+    site.renew()
+    site.reset()
+
+
 def run_kind(open_site, kind):
     with scratch_folder() as folder, contextlib.closing(open_site(kind, folder)) as site:
         for function in cases[kind]:
-            attempt(f"{kind} {function.__name__}", lambda: (site.reset(), function(site)))
+            attempt(f"{kind} {function.__name__}", lambda: (start_over(site), function(site)))
 
 
 def run_cases(open_site):
-    """Each kind gets one process and one `open_site(kind, folder)`, which has reset() and close()."""
+    """Each kind gets one process and one `open_site(kind, folder)`, which has renew(), reset() and close().
+
+    Each case begins with start_over(), so it sees nothing of the cases before it."""
     in_processes(functools.partial(run_kind, open_site), installed(cases), KINDS_AT_ONCE)
     return finish()
 

@@ -1,15 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """A throw-away SQL server for tests in Python, reached by the server's own shell."""
+import contextlib
 import os
 import pathlib
 import subprocess
 import urllib.parse
 
+import sql_baseline
 import sql_wire
 
 HERE = pathlib.Path(__file__).resolve().parent
 # Debian's /usr/bin/psql is a Perl script that costs more than most statements.
 PSQL = str(max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/psql"), default="psql"))
+RENEW_SECONDS_MAX = 120
 
 
 def why_missing(kind):
@@ -18,6 +21,13 @@ def why_missing(kind):
     if run.returncode != 0 and not run.stdout:
         raise ValueError(f"unknown kind of server: {kind}")
     return run.stdout.strip()
+
+
+def renew_sqlite(path):
+    """Replaces a database by an empty one. Sessions that are still open keep the old file."""
+    for ending in "", "-wal", "-shm", "-journal":
+        pathlib.Path(f"{path}{ending}").unlink(missing_ok=True)
+    pathlib.Path(path).touch()
 
 
 class Database:
@@ -34,7 +44,7 @@ class Database:
             check=True, stdout=subprocess.PIPE, text=True).stdout
         env = dict(line.split("=", 1) for line in out.splitlines())
         self.url, self.dialect, self.port = env["URL"], env["DIALECT"], int(env["PORT"])
-        self.pid = int(env["PID"])
+        self.pid, self.baseline = int(env["PID"]), None
         self.password_url = urllib.parse.urlsplit(self.url).password
         self.password = urllib.parse.unquote(self.password_url)
         if self.dialect == "mariadb":
@@ -47,9 +57,40 @@ class Database:
                           "-h127.0.0.1", f"-p{self.port}", "-Udrover", "drover"]
             self.env = dict(os.environ, PGPASSWORD=self.password)
 
-    def connect(self, user="drover", seconds=900):
+    def connect(self, user="drover", seconds=900, database="drover"):
         client = sql_wire.MariaDb if self.dialect == "mariadb" else sql_wire.Postgres
-        return client(self.port, "drover", user, self.password, seconds)
+        return client(self.port, database, user, self.password, seconds)
+
+    def tell(self, verb, part=""):
+        """See sql_server.sh: crash, halt, again. `part` is "pool" for the pool."""
+        subprocess.run([HERE / "sql_server.sh", verb, os.path.join(self.folder, part)], check=True,
+                       stdout=subprocess.DEVNULL)
+
+    def renew(self):
+        """Ends all sessions, and leaves an empty database "drover" and no other.
+
+        Accounts and settings become what they were at the first call. A stopped server is started."""
+        baseline = sql_baseline.OF_DIALECT[self.dialect]
+
+        def connect(database=baseline.ADMIN_DATABASE):
+            return self.connect(baseline.ADMIN, RENEW_SECONDS_MAX, database)
+
+        try:
+            admin = connect()
+        except (sql_wire.Lost, sql_wire.SqlError):
+            self.tell("crash")
+            self.tell("again")
+            admin = connect()
+        self.pid = int(pathlib.Path(self.folder, "pid").read_text())
+        with contextlib.closing(admin):
+            self.baseline = self.baseline or baseline(admin, self.folder, connect)
+            if has_pool := self.kind.startswith("pgbouncer"):  # it remembers settings and failed logins
+                self.tell("crash", "pool")
+            self.baseline.restore(admin)
+        if has_pool:
+            self.tell("again", "pool")
+        if self.kind == "mysql":  # it accepts a login without TLS only after one with TLS
+            self.connect().close()
 
     def series(self, count):
         """A table expression with the numbers 1 to `count` in the column seq."""

@@ -3,10 +3,11 @@
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 
-from sql_database import Database
+from sql_database import Database, renew_sqlite
 from harness import INNODB, SUPPORT, run_drover
 
 BINARY_LOG = ("--log-bin=binlog", "--server-id=1")
@@ -23,8 +24,24 @@ class Site(Database):
             super().__init__(kind, folder, (BINARY_LOG if kind in INNODB else ()) + options)
         self.data = folder + "-data"
 
+    def renew(self):
+        """Also removes the data folder, and every other file or server whose path begins with `folder`."""
+        folder = pathlib.Path(self.folder)
+        for path in folder.parent.glob(f"{folder.name}?*"):
+            if path.is_symlink() or not path.is_dir():
+                path.unlink()
+            elif (path / "kind").exists():
+                subprocess.run([SUPPORT / "sql_server.sh", "stop", path], check=True)
+            else:
+                shutil.rmtree(path)
+        self.data = self.folder + "-data"
+        if self.kind == "sqlite":
+            renew_sqlite(self.folder)
+        else:
+            super().renew()
+
     def reset(self):
-        """Each case has tables of its own, so there is nothing to remove."""
+        """A suite creates here what each of its cases begins with."""
 
     def close(self):
         if self.kind != "sqlite":
@@ -34,9 +51,6 @@ class Site(Database):
         user = "-uroot" if self.dialect == "mariadb" else "-Upostgres"
         return subprocess.run([*self.shell, user], input=text, env=self.env, stdout=subprocess.PIPE, text=True,
                               check=True).stdout
-
-    def tell(self, verb):
-        subprocess.run([SUPPORT / "sql_server.sh", verb, self.folder], check=True, stdout=subprocess.DEVNULL)
 
     def fill(self, table, columns, values, rows=600):
         self.sql(f"CREATE TABLE {table} ({columns}); INSERT INTO {table} WITH RECURSIVE s(n) AS"

@@ -333,7 +333,6 @@ def a_script_of_format_1_fills_the_original_table(site):
 # ---- files and terminals ----
 
 def purge_people(site, rows=600):
-    site.sql("DROP TABLE IF EXISTS people;")
     site.fill("people", "id INTEGER PRIMARY KEY, name TEXT", "n, '=' || char(27) || hex(n * 7919)", rows)
     purge_all(site, "people", batch=rows // 6)
 

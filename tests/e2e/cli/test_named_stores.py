@@ -26,9 +26,7 @@ class Shop(Site):
         self.plain = self.url if kind == "sqlite" else self.url.replace(f":{self.password_url}@", "@")
 
     def reset(self):
-        shutil.rmtree(self.data, ignore_errors=True)
         os.mkdir(self.data)
-        self.sql("DROP TABLE IF EXISTS c; DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS t_old;")
         self.fill("t", "id int PRIMARY KEY", "n", 300)
         self.variables = {}
         if self.kind == "sqlite":

@@ -49,7 +49,7 @@ def run(machine, *args, code=0, **env):
 
 
 def make_table(site, name):
-    site.shop.sql(f"DROP TABLE IF EXISTS {name}; CREATE TABLE {name} (id int PRIMARY KEY, v text);"
+    site.shop.sql(f"CREATE TABLE {name} (id int PRIMARY KEY, v text);"
                   f"INSERT INTO {name} SELECT seq, md5(seq::text) FROM {site.shop.series(200)};")
     return rows(site, name)
 
@@ -222,7 +222,7 @@ def what_cannot_work_is_refused(site):
         assert "--archive" in run(machine, *command, code=REFUSED, DROVER_ARCHIVE="")
     for bad in "mysql://u:p@127.0.0.1/db", "/some/folder", "nowhere", url + "?schema=" + "x" * 64:
         run(machine, "--state", bad, "status", code=INPUT)
-    site.state.sql("CREATE TABLE IF NOT EXISTS public.operations (id int);")
+    site.state.sql("CREATE TABLE public.operations (id int);")
     run(machine, "--state", url + "?schema=public", *purge("t"), code=INPUT)
     assert rows(site, "t") == whole
 
@@ -314,7 +314,7 @@ def start_with_tokens(machine):
 @case("postgres")
 def only_admin_gets_the_login_of_the_state(site):
     url = url_at(site.state, site.state.port, has_password=False) + "?password_env=P"
-    site.state.sql("CREATE TABLE IF NOT EXISTS public.beside (id int PRIMARY KEY);")
+    site.state.sql("CREATE TABLE public.beside (id int PRIMARY KEY);")
     plan = *purge("beside", url), "--dry-run"
     for config, code in ({}, UNREACHABLE), ({"stores": {"also": url}}, 0):
         machine = Machine(site, config=config)

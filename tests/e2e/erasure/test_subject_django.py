@@ -14,7 +14,7 @@ import sys
 import urllib.parse
 
 import paths  # noqa: F401
-from sql_site import open_site
+from sql_site import Site
 import django
 from django.apps import AppConfig
 from django.apps.registry import Apps
@@ -43,10 +43,13 @@ def connect(site):
     django.setup()
 
 
-def open_django(kind, folder):
-    site = open_site(kind, folder)
-    connect(site)
-    return site
+class DjangoSite(Site):
+    def __init__(self, kind, folder):
+        super().__init__(kind, f"{folder}/{kind}")
+        connect(self)
+
+    def reset(self):
+        connections["default"].close()
 
 
 def make_fields(rng, earlier):
@@ -258,4 +261,4 @@ def a_draft_deletes_what_django_keeps_only_after_naming_the_table(site):
 
 
 if __name__ == "__main__":
-    sys.exit(run_cases(open_django))
+    sys.exit(run_cases(DjangoSite))

@@ -14,7 +14,7 @@ from tcp_proxy import Rule, TcpProxy
 import subject_owners  # noqa: F401 (it registers its cases)
 import subject_verify  # noqa: F401 (it registers its cases)
 import subject_wide  # noqa: F401 (it registers its cases)
-from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, SERVERS, USAGE, case, run_cases, serving
+from harness import ALL, BLOCKED, INPUT, KILLED, REFUSED, SERVERS, USAGE, case, run_cases, serving, start_over
 
 
 class SubjectSite(Site):
@@ -155,8 +155,8 @@ LOAF_LINKS = {"crumbs": "loaf", "seeds": "crumb", "dockets": "loaf", "wrappers":
 
 def erase_a_baker(s):
     """Each table of LOAF_LINKS is a part of its own, and its rows 1 and 2 belong to the loaves 1 and 2."""
-    s.reset()
-    s.sql("".join(f"DROP TABLE IF EXISTS {table};" for table in (*LOAF_LINKS, "loaves", "bakers")) + f"""
+    start_over(s)
+    s.sql(f"""
         CREATE TABLE bakers (id int PRIMARY KEY, email varchar(40));
         CREATE TABLE loaves (id int PRIMARY KEY, baker int, code varchar(9) UNIQUE, {refers("baker", "bakers")});
         CREATE TABLE crumbs (id int PRIMARY KEY, loaf int, email varchar(40));

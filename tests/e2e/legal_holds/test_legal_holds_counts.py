@@ -8,7 +8,6 @@ import contextlib
 import json
 import os
 import pathlib
-import shutil
 import sqlite3
 import sys
 
@@ -20,8 +19,6 @@ from harness import ALL, BLOCKED, DROVER, KILLED, UNHEALTHY, ask, case, run_case
 
 class CountSite(Site):
     def reset(self):
-        shutil.rmtree(self.data, ignore_errors=True)
-        self.sql("DROP TABLE IF EXISTS evidence; DROP TABLE IF EXISTS junk;")
         self.fill("evidence", "id INT PRIMARY KEY, account INT", "n, n % 10", 100)
         self.fill("junk", "id INT PRIMARY KEY, note VARCHAR(9)", "n, 'x'", 300)
 

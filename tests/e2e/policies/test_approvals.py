@@ -19,7 +19,7 @@ import paths  # noqa: F401
 from sql_site import Site
 from fake_clock import Clock
 from tcp_proxy import Rule, TcpProxy
-from harness import ALL, DROVER, IS_LONG, NOT_FOUND, REFUSED, case, run_cases, run_drover, running, until
+from harness import ALL, DROVER, IS_LONG, NOT_FOUND, REFUSED, case, run_cases, run_drover, running, start_over, until
 
 START = datetime.datetime.now(datetime.timezone.utc).replace(hour=3, minute=16, second=0)
 USUAL = ("sqlite", "postgres", "mariadb")
@@ -33,7 +33,7 @@ class ApprovalSite(Site):
     """The policy `p` on the table `t`. Only SQLite's cases run on a moved clock."""
 
     def __init__(self, kind, folder):
-        self.home, self.numbers = pathlib.Path(folder), itertools.count()
+        self.home = pathlib.Path(folder)
         self.clock = Clock(self.home) if kind == "sqlite" else None
         super().__init__(kind, os.path.join(folder, kind))
 
@@ -43,11 +43,10 @@ class ApprovalSite(Site):
         super().close()
 
     def reset(self):
-        self.data = self.home / f"data{next(self.numbers)}"
+        self.data = pathlib.Path(self.data)
         self.data.mkdir()
         self.ids = itertools.count(1)
-        self.sql("DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS l;"
-                 "CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, b INT, s VARCHAR(20),"
+        self.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, a INT, b INT, s VARCHAR(20),"
                  f" at {'TEXT' if self.kind == 'sqlite' else 'TIMESTAMP' if self.kind == 'postgres' else 'DATETIME'});"
                  "CREATE TABLE l (v INT);")
         if self.clock:
@@ -184,7 +183,7 @@ def random_edits_delete_only_what_is_approved(site):
     first = int(os.environ.get("SEED", random.randrange(10**6) if IS_LONG else 1))
     for seed in range(first, first + (2 if IS_LONG and "SEED" not in os.environ else 1)):
         print(f"{site.kind}: SEED={seed}", flush=True)
-        site.reset()
+        start_over(site)
         play(site, random.Random(f"{site.kind} {seed}"), 25 if IS_LONG else 5)
 
 
@@ -230,7 +229,7 @@ def a_row_that_changes_after_the_question_stays(site):
 def masks_children_rankings_and_holds_are_asked_about_too(site):
     newest = {"keep_newest": {"count": 1, "by": "id"}}
     for more in {"mask": {"s": None}}, {"with_children": True}, newest, {}:
-        site.reset()
+        start_over(site)
         site.sql("CREATE TABLE child (id INTEGER PRIMARY KEY, t_id INTEGER, FOREIGN KEY (t_id) REFERENCES t (id));"
                  if "with_children" in more else "")
         site.add((9, 0, "'x'", 0), (1, 0, "'x'", 0))
@@ -296,7 +295,7 @@ def a_weaker_safeguard_waits(site):
 @case("sqlite")
 def safeguards_that_an_old_version_did_not_record_need_no_approval(site):
     for above, cause in (5000, None), (5001, "widened"):
-        site.reset()
+        start_over(site)
         site.add((9, 0, "NULL", 0))
         site.write(where="a = 1", approve_factor=9, approve_above=5000)
         site.run()
@@ -327,7 +326,7 @@ def nights(site, *numbers, name="p"):
 @case("sqlite")
 def a_run_that_was_too_large_never_passes_by_waiting(site):
     for is_rejected in (True, False) if IS_LONG else (True,):
-        site.reset()
+        start_over(site)
         add_days(site, 0, 40, 10)
         site.add(*[(1, 0, "NULL", -60)] * 150)
         site.write(**BY_AGE)
@@ -366,7 +365,7 @@ def a_rejection_outlasts_the_record_of_runs(site):
 @case("sqlite")
 def a_young_table_grows_without_waiting_but_an_outlier_waits(site):
     for outlier in [], [(1, 0, "NULL", 900)] * 30, [(1, 0, "NULL", 28.5)] * 900:
-        site.reset()
+        start_over(site)
         add_days(site, 1, 1, 2)
         add_days(site, 2, 34, 60)
         site.write(**BY_AGE)

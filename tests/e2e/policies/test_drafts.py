@@ -9,7 +9,7 @@ import sqlite3
 import sys
 
 import paths  # noqa: F401
-from sql_site import open_site
+import sql_site
 import yaml
 from mongo_bson import Date, Long, Oid
 from redis_site import Site as RedisSite
@@ -79,19 +79,21 @@ def planned(folder, policies):
     return {plan["name"]: plan["plan"]["estimated"] for plan in answer["policies"]}
 
 
-def open_shop(kind, folder):
-    site = open_site(kind, folder)
-    site.home = folder
-    site.sql(SHOP)
-    site.fill("events", "user_id int, ts int, body text", "n, 1500000000 + n, 'some text that takes room'", 900)
-    quote = "`" if site.dialect == "mariadb" else '"'
-    for name in ODD:
-        table = quote + name.replace(quote, quote * 2) + quote
-        site.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, user_id int, {quote}on{quote} date);"
-                 f"INSERT INTO {table} VALUES (1, 1, '2001-01-01');")
-    pathlib.Path(folder, "data").mkdir()
-    save(folder, "data/drover.json", {"stores": {"shop": site.url}, "protect": ["users"]})
-    return site
+class Shop(sql_site.Site):
+    def __init__(self, kind, folder):
+        super().__init__(kind, f"{folder}/{kind}")
+
+    def reset(self):
+        self.home = self.folder + "-home"
+        self.sql(SHOP)
+        self.fill("events", "user_id int, ts int, body text", "n, 1500000000 + n, 'some text that takes room'", 900)
+        quote = "`" if self.dialect == "mariadb" else '"'
+        for name in ODD:
+            table = quote + name.replace(quote, quote * 2) + quote
+            self.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, user_id int, {quote}on{quote} date);"
+                     f"INSERT INTO {table} VALUES (1, 1, '2001-01-01');")
+        pathlib.Path(self.home, "data").mkdir(parents=True)
+        save(self.home, "data/drover.json", {"stores": {"shop": self.url}, "protect": ["users"]})
 
 
 @case(*ENGINES, long=("mysql",))
@@ -125,7 +127,6 @@ def times_are_found_by_their_values_and_people_get_no_policy(site):
     for name, (columns, values) in tables.items():
         site.fill(name, columns, values, 3)
     policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--limit", "99")["policies"]
-    site.sql("".join(f"DROP TABLE {name};" for name in reversed(tables)))
     assert {p["table"]: p["older_than"]["column"] for p in policies.values() if p["table"] in tables} == {
         "history": "clock", "messwerte": "wann", "notizen": "erfasst", "mail_log": "sent"}, policies
 
@@ -176,18 +177,15 @@ def the_check_fails_on_each_doubt_until_the_map_settles_it(site):
                "tags": {"find": {"owner_id": "users.id"}, "when": {"owner_type": "User"}},
                "postmeta": {"find": {"meta_value": "email"}}}
     site.sql("".join(f"CREATE TABLE {name} (id int PRIMARY KEY, {columns});" for name, columns in DOUBTFUL.items()))
-    try:
-        assert check({}) == doubts | {("unsearched", "gifts")}
-        assert check(settled, "admin_log.object_id", code=0) == set()
-        settled["tags"]["review"] = "ask the team"
-        assert check(settled, "admin_log") == {("review", "tags")}
-        users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
-        assert all(f"{table}." in users["review"] for _, table in doubts), users
-        assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
-        assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {
-            ("review", "letters"), ("review", "gifts")}
-    finally:
-        site.sql("".join(f"DROP TABLE {name};" for name in DOUBTFUL))
+    assert check({}) == doubts | {("unsearched", "gifts")}
+    assert check(settled, "admin_log.object_id", code=0) == set()
+    settled["tags"]["review"] = "ask the team"
+    assert check(settled, "admin_log") == {("review", "tags")}
+    users = draft(site.home, "map.yaml", "subject", "map", "--url", "shop")["places"]["users"]
+    assert all(f"{table}." in users["review"] for _, table in doubts), users
+    assert decisions(users)["gifts"] == {"owners": ["user_id"], "action": "delete"}
+    assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | doubts | {
+        ("review", "letters"), ("review", "gifts")}
 
 
 @case("sqlite")
@@ -341,14 +339,11 @@ def materialized_views_and_arrays_are_named_but_get_no_place(site):
     site.sql("""CREATE SCHEMA chat; SET search_path = chat; CREATE TABLE users (id int PRIMARY KEY, email text);
         CREATE TABLE rooms (user_ids int[], customer_id int[], cc_email text[]);
         CREATE MATERIALIZED VIEW top_users AS SELECT id AS user_id, email, now() AS at FROM users;""")
-    try:
-        places = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "chat")["places"]
-        assert list(places) == ["users"]
-        assert all(name in places["users"]["review"] for name in ("top_users", "rooms.user_ids", "rooms.customer_id"))
-        assert {("unmapped", "top_users"), ("unsearched", "rooms")} <= findings(site.home, "--map", "map.yaml")
-        assert "top_users" not in drover(site.home, "policy", "suggest", "--url", "shop", "--database", "chat")
-    finally:
-        site.sql("DROP SCHEMA chat CASCADE;")
+    places = draft(site.home, "map.yaml", "subject", "map", "--url", "shop", "--database", "chat")["places"]
+    assert list(places) == ["users"]
+    assert all(name in places["users"]["review"] for name in ("top_users", "rooms.user_ids", "rooms.customer_id"))
+    assert {("unmapped", "top_users"), ("unsearched", "rooms")} <= findings(site.home, "--map", "map.yaml")
+    assert "top_users" not in drover(site.home, "policy", "suggest", "--url", "shop", "--database", "chat")
 
 
 @case("postgres")
@@ -359,7 +354,6 @@ def schemas_and_partitions_are_tables_of_their_own_name(site):
     assert [(p["database"], p["table"]) for p in policies.values()] == [("crm", "calls")]
     draft(site.home, "map.yaml", "subject", "map", "--url", "shop")
     assert findings(site.home, "--map", "map.yaml") == LEFT_BY_DRAFT | {("unmapped", "calls")}
-    site.sql("DROP SCHEMA crm CASCADE;")
 
 
 @case("sqlite")
@@ -424,4 +418,4 @@ def on_mongodb(folder, servers):
 
 
 if __name__ == "__main__":
-    sys.exit(run_cases(open_shop))
+    sys.exit(run_cases(Shop))

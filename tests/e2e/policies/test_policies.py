@@ -7,7 +7,6 @@ The kind "sqlite" keeps data and state in files. The kind "postgres" keeps both 
 import contextlib
 import datetime
 import http.server
-import itertools
 import json
 import os
 import pathlib
@@ -80,19 +79,16 @@ class PolicySite(Site):
         threading.Thread(target=bucket.serve_forever, daemon=True).start()
         os.environ.update(AWS_ACCESS_KEY_ID="none", AWS_SECRET_ACCESS_KEY="none",
                           AWS_ENDPOINT_URL=f"http://127.0.0.1:{bucket.server_port}")
-        self.numbers = itertools.count()
         super().__init__(kind, os.path.join(folder, kind))
 
     def reset(self):
         """A new state, and the table `t` with the ids 1 to 100."""
-        number = next(self.numbers)
-        self.data = self.home / f"data{number}"
+        self.data = pathlib.Path(self.data)
         self.data.mkdir()
         self.file = self.data / "policies.yaml"
-        self.schema = f"state{number}"
+        self.schema = "state"
         self.at("2031-01-01T12:00")
         self.configure()
-        self.sql("DROP TABLE IF EXISTS t; DROP TABLE IF EXISTS other;")
         self.fill("t", "id INTEGER PRIMARY KEY", "n", 100)
 
     def configure(self, **keys):

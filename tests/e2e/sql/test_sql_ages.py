@@ -149,14 +149,11 @@ def a_server_in_the_west_never_loses_young_rows(site):
     is_postgres = site.dialect == "postgres"
     setting = "ALTER DATABASE drover SET timezone = '{}';" if is_postgres else "SET GLOBAL time_zone = '{}';"
     site.admin(setting.format("Pacific/Honolulu" if is_postgres else "-10:00"))
-    try:
-        check(site, "timestamp" if is_postgres else "datetime", [clock(ago(30, 1), "Pacific/Honolulu")],
-              [clock(ago(30, -1), "Pacific/Honolulu"), clock(ago(30, -1))], ago(30, 1))
-        suffix = "+00" if is_postgres else ""
-        check(site, "timestamptz" if is_postgres else "timestamp NULL", [clock(ago(30, 1)) + suffix],
-              [clock(ago(30, -1)) + suffix], ago(30, 1))
-    finally:
-        site.admin(setting.format("UTC" if is_postgres else "+00:00"))
+    check(site, "timestamp" if is_postgres else "datetime", [clock(ago(30, 1), "Pacific/Honolulu")],
+          [clock(ago(30, -1), "Pacific/Honolulu"), clock(ago(30, -1))], ago(30, 1))
+    suffix = "+00" if is_postgres else ""
+    check(site, "timestamptz" if is_postgres else "timestamp NULL", [clock(ago(30, 1)) + suffix],
+          [clock(ago(30, -1)) + suffix], ago(30, 1))
 
 
 @case("postgres", long=ALL)
@@ -177,7 +174,6 @@ def options_use_the_index_and_survive_a_kill(site):
 @case("sqlite", long=ALL)
 def children_and_history_tables_follow_the_age(site):
     create(site, "at bigint", [(epoch(40),), (epoch(50),), (epoch(1),)])
-    site.sql("DROP TABLE IF EXISTS history;")
     run(site, older_than=older(), keys=[2, 3], dest=site.url, dest_table="history")
     assert (ids(site), ids(site, "history")) == ([1, 3], [2])
     site.sql("CREATE TABLE child (id INT PRIMARY KEY, t_id INT, FOREIGN KEY (t_id) REFERENCES t (id));"
@@ -205,7 +201,6 @@ def an_age_with_children_may_ask_a_subquery(site):
 @case(*SERVERS[::2], long=SERVERS)
 def old_partitions_are_dropped(site):
     ends = [clock(ago(days))[:10] for days in (90, 60, -9)]
-    site.sql("DROP TABLE IF EXISTS parts;")
     if site.dialect == "postgres":
         site.sql("CREATE TABLE parts (id int, at timestamptz NOT NULL, PRIMARY KEY (id, at)) PARTITION BY RANGE (at);"
                  + "".join(f"CREATE TABLE p{n} PARTITION OF parts FOR VALUES FROM ({low}) TO ('{high}');"

@@ -47,14 +47,13 @@ class Client(Site):
         if kind != "sqlite":
             self.address, self.login = f"127.0.0.1:{self.port}", f"drover:{self.password_url}"
         if kind in INNODB:  # libmariadb 3.4 trusts 127.0.0.1, and a server that knows the password
-            self.admin("CREATE USER far; GRANT ALL ON drover.* TO far;")
             self.far_url = f"mysql://far@127.0.0.2:{self.port}/drover"
 
     def reset(self):
         shutil.rmtree(self.home, ignore_errors=True)
-        shutil.rmtree(self.data, ignore_errors=True)
         self.home.mkdir()
-        self.sql("DROP TABLE IF EXISTS t;")
+        if self.kind in INNODB:
+            self.admin("CREATE USER far; GRANT ALL ON drover.* TO far;")
         self.fill("t", "id int PRIMARY KEY", "n", 20)
 
     def write(self, name, text):

@@ -23,7 +23,7 @@ from schema import Schema
 from family_shop import CHILDREN, Application, Site, SqlError, create_shop, kind_of
 from tcp_proxy import Rule, TcpProxy
 from harness import (ALL, BLOCKED, DROVER, EARLY, INNODB, INPUT, IS_LONG, KILLED, NOT_FOUND, POOLS, REFUSED, SERVERS,
-                     USAGE, ask, ask_json, case, run_cases, same, serving, until)
+                     USAGE, ask, ask_json, case, run_cases, same, serving, start_over, until)
 
 
 def follow_advice(site):
@@ -50,7 +50,7 @@ def test_schemas_end_as_after_plain_sql_and_come_back(site):
     for name, batch in dict(zabbix=50, woocommerce=9, magento=500, airflow=7, odoo=12, cycle=3).items():
         if not IS_LONG and name not in SCHEMAS_OF.get(site.kind, [name]):
             continue
-        site.reset()
+        start_over(site)
         schema = Schema(name).load(site)
         if IS_LONG:
             print(site.purge(*schema.options, "--dry-run"))
@@ -86,7 +86,7 @@ def purge_drawn(site, schema):
 def test_drawn_schemas_end_as_worked_out_and_come_back(site):
     first = int(os.environ.get("SEED", 0))
     for seed in range(first, first + (300 if IS_LONG else 4)):
-        site.reset()
+        start_over(site)
         try:
             purge_drawn(site, Drawn(seed).load(site))
         except AssertionError as error:
@@ -386,24 +386,21 @@ def test_hidden_foreign_keys_never_cascade(site):
                  "CREATE TABLE `se-cret`.b (i int REFERENCES drover.items (id) ON DELETE CASCADE);"
                  "INSERT INTO `se-cret`.a VALUES (1); INSERT INTO `se-cret`.b VALUES (1)")
     before = site.content()
-    try:
+    assert "se-cret." in site.purge(*LEFT, code=DENIED)
+    site.as_root("REVOKE PROCESS ON *.* FROM drover")
+    if site.kind == "mysql":  # it lists its foreign keys to every user
         assert "se-cret." in site.purge(*LEFT, code=DENIED)
-        site.as_root("REVOKE PROCESS ON *.* FROM drover")
-        if site.kind == "mysql":  # it lists its foreign keys to every user
-            assert "se-cret." in site.purge(*LEFT, code=DENIED)
-            return same(site.content(), before)
-        assert "PROCESS" in site.purge(*LEFT, code=REFUSED)
-        site.as_root("DROP TABLE `se-cret`.b")
-        assert "PROCESS" in site.purge(*LEFT, "--dry-run")
-        site.purge(*LEFT, code=BLOCKED)
-        same(site.content(), before)
-        site.as_root("DROP TABLE `se-cret`.a")
-        site.forget()
-        site.purge(*LEFT)
-        same(site.numbers("SELECT id FROM users"), [2, 4])
-        roll_back(site, before)
-    finally:
-        site.as_root("DROP DATABASE `se-cret`; GRANT PROCESS ON *.* TO drover")
+        return same(site.content(), before)
+    assert "PROCESS" in site.purge(*LEFT, code=REFUSED)
+    site.as_root("DROP TABLE `se-cret`.b")
+    assert "PROCESS" in site.purge(*LEFT, "--dry-run")
+    site.purge(*LEFT, code=BLOCKED)
+    same(site.content(), before)
+    site.as_root("DROP TABLE `se-cret`.a")
+    site.forget()
+    site.purge(*LEFT)
+    same(site.numbers("SELECT id FROM users"), [2, 4])
+    roll_back(site, before)
 
 
 @case(*INNODB)

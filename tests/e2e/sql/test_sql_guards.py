@@ -13,7 +13,7 @@ import sys
 import paths  # noqa: F401
 from sql_site import Site
 from tcp_proxy import Rule, TcpProxy
-from harness import ALL, BLOCKED, INNODB, INPUT, IS_LONG, KILLED, REFUSED, SERVERS, case, run_cases
+from harness import ALL, BLOCKED, INNODB, INPUT, IS_LONG, KILLED, REFUSED, SERVERS, case, run_cases, start_over
 
 FILTER, PLAIN, FAMILY, TENANT = COMMANDS = ("purge", "sql purge", "with children", "tenant drop")
 DENIED = 5
@@ -27,16 +27,6 @@ class Asker(Site):
     def __init__(self, kind, folder):
         super().__init__(kind, os.path.join(folder, kind))
         self.schema = {"sqlite": "main", "postgres": "public"}.get(kind, "drover")
-
-    def reset(self):
-        if self.kind == "sqlite":
-            self.sql(".dbconfig defensive off\n"
-                     "PRAGMA writable_schema = 1; DELETE FROM sqlite_schema; PRAGMA writable_schema = 0; VACUUM;")
-        elif self.kind == "postgres":
-            self.admin("SET client_min_messages = error; DROP SCHEMA public CASCADE;"
-                       "CREATE SCHEMA public AUTHORIZATION drover; GRANT USAGE ON SCHEMA public TO PUBLIC;")
-        else:
-            self.admin("DROP DATABASE drover; CREATE DATABASE drover;")
 
     def ask(self, command, table, *options, url=None, last=5, **expected):
         """Selects the rows with an id up to `last`, or all for `tenant drop`."""
@@ -181,7 +171,7 @@ def a_full_text_index_stays_true(db):
 @case(*ALL)
 def no_cascade_runs_and_no_orphan_is_left(db):
     for rule in ("CASCADE", "RESTRICT") + ("SET NULL",) * IS_LONG:
-        db.reset()
+        start_over(db)
         db.parents(rule)
         children = db.rows("line")
         db.accepts((FILTER, PLAIN), "cart", stays="id <= 3 OR id > 5")

@@ -403,10 +403,7 @@ def the_plan_refuses_a_history_table_without_transactions_or_on_a_read_only_serv
     assert "InnoDB" in m.run(code=REFUSED)
     file = Site("sqlite", db.folder + "-file")
     db.admin("SET GLOBAL read_only = 1;")
-    try:
-        assert "read-only" in Move(file).run(dest=db.url, code=REFUSED)
-    finally:
-        db.admin("SET GLOBAL read_only = 0;")
+    assert "read-only" in Move(file).run(dest=db.url, code=REFUSED)
 
 
 @case("postgres")
@@ -544,8 +541,7 @@ def a_new_history_table_gets_no_new_readers(db):
 @case("postgres")
 def a_new_ledger_is_open_only_to_readers_and_other_movers(db):
     move = Move(db)
-    db.admin("DROP TABLE IF EXISTS drover_moves; CREATE ROLE stranger; CREATE ROLE movers;"
-             "CREATE ROLE second IN ROLE movers;")
+    db.admin("CREATE ROLE stranger; CREATE ROLE movers; CREATE ROLE second IN ROLE movers;")
     db.sql(f"ALTER TABLE {move.table} ENABLE ROW LEVEL SECURITY;"
            "ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO movers;"
            "ALTER DEFAULT PRIVILEGES GRANT SELECT, DELETE ON TABLES TO stranger, PUBLIC;")

@@ -39,9 +39,11 @@ class Relay(Site):
         super().__init__(kind, os.path.join(folder, kind),
                          options if kind == "postgres" else tuple(SERVER_OPTIONS[kind]))
         self.log = pathlib.Path(self.folder, "log" if kind == "postgres" else "data/queries")
+
+    def reset(self):
         self.session = self.connect()
         self.ask = self.session.query
-        self.ask(f"SET cte_max_recursion_depth = {ROWS}" if kind == "mysql" else "SELECT 1")
+        self.ask(f"SET cte_max_recursion_depth = {ROWS}" if self.kind == "mysql" else "SELECT 1")
         self.keys = pathlib.Path(self.folder + "-keys")
         self.keys.write_text("".join(f"{n * 7 % 25013}\n" for n in range(1, SELECTED + 1)))
         self.is_whole = False
@@ -222,7 +224,6 @@ def a_new_column_in_mid_run_is_not_lost(db):
         must(process.wait() in (DONE, BLOCKED), f"exit {process.returncode}")
     same(db.items()["done"], db.count_done())
     db.roll_back()
-    db.is_whole = False
     same(db.ask("SELECT count(*), sum(id) FROM t WHERE extra = 2"), marked)
 
 

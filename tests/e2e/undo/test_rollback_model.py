@@ -15,7 +15,7 @@ from collections import Counter
 import paths  # noqa: F401
 from rollback_tables import Tables
 from family_shop import Backup, Site, SqlError
-from harness import ALL, BLOCKED, DROVER, IS_LONG, KILLED, ROLLED_BACK, case, run_cases, same
+from harness import ALL, BLOCKED, DROVER, IS_LONG, KILLED, ROLLED_BACK, case, run_cases, same, start_over
 
 COUNTS = ("undone", "conflicts", "misfits", "damaged")
 PURGE_POINTS = {False: ["archive.put.synced", "erase.after", "worker.saved"],
@@ -215,7 +215,7 @@ class Trial:
 def play(site, seeds, method):
     failures = []
     for seed in map(int, os.environ["SEED"].split(",")) if "SEED" in os.environ else seeds:
-        site.reset()
+        start_over(site)
         trial = Trial(site, seed)
         try:
             method(trial)

@@ -9,12 +9,11 @@ import contextlib
 import functools
 import itertools
 import os
-import pathlib
 import random
 import sys
 
 import paths  # noqa: F401
-from family_shop import Database, Site, SqlError, Sqlite
+from family_shop import Database, Site, SqlError, Sqlite, renew_sqlite
 import rollback_triggers  # noqa: E402, F401
 from harness import ALL, BLOCKED, DROVER, INNODB, IS_LONG, REFUSED, SERVERS, case, run_cases, wait_for
 
@@ -61,19 +60,30 @@ class TwinSite(Site):
                    ["--log-bin=log", "--server-id=1", "--binlog-format=ROW", "--log-bin-trust-function-creators=1"])
         super().__init__(DROVER, kind, folder, options)
         self.replica = self.second = None
-        if kind == "sqlite":
-            pathlib.Path(folder, "twin.db").touch()
-            self.twin = Sqlite(f"{folder}/twin.db")
+        if IS_LONG and self.server:
+            self.second = Database(kind, f"{folder}/replica", options if kind == "postgres" else ["--server-id=2"])
+
+    def renew(self):
+        if self.replica and self.kind in INNODB:
+            self.replica.query("STOP REPLICA; RESET REPLICA ALL")
+        if self.second:
+            self.second.renew()
+        super().renew()
+        renew_sqlite(f"{self.folder}/twin.db")
+
+    def reset(self):
+        super().reset()
+        if self.kind == "sqlite":
+            self.twin = Sqlite(f"{self.folder}/twin.db")
             self.twin.query("PRAGMA synchronous = OFF")
             return
-        user = "postgres" if kind == "postgres" else "root"
+        user = "postgres" if self.kind == "postgres" else "root"
         self.admin = self.server.connect(user)
-        if IS_LONG:
-            self.second = Database(kind, f"{folder}/replica", options if kind == "postgres" else ["--server-id=2"])
+        if self.second:
             self.replica = self.second.connect(user)
             self.attach_replica()
-        self.admin.query("CREATE DATABASE twin" + " CHARSET utf8mb4" * (kind in INNODB))
-        self.twin = type(self.admin)(self.server.port, "twin", user, self.server.password, 900)
+        self.admin.query("CREATE DATABASE twin" + " CHARSET utf8mb4" * (self.kind in INNODB))
+        self.twin = self.server.connect(user, database="twin")
 
     def attach_replica(self):
         if self.kind == "postgres":
