@@ -37,8 +37,7 @@ class Postgres:
         self.connect = connect
         paths = (pathlib.Path(folder, name) for name in self.FILES)
         self.files = {path: path.read_bytes() for path in paths if path.exists()}
-        self.password, self.oid = admin.query("SELECT rolpassword, d.oid FROM pg_authid, pg_database d"
-                                              " WHERE rolname = 'drover' AND datname = 'drover'")[0]
+        self.password, = column(admin, "SELECT rolpassword FROM pg_authid WHERE rolname = 'drover'")
 
     def restore_files(self, admin):
         changed = [path for path, content in self.files.items() if path.read_bytes() != content]
@@ -73,7 +72,8 @@ class Postgres:
         if roles := ", ".join(names):
             admin.query(f"DROP OWNED BY {roles} CASCADE; DROP ROLE {roles}")
         admin.query(f"CREATE ROLE drover LOGIN PASSWORD '{self.password}' IN ROLE pg_monitor")
-        admin.query(f"CREATE DATABASE drover OWNER drover OID {self.oid} STRATEGY file_copy")
+        # The OID is a new one. PostgreSQL 15 can crash when it drops a database whose OID was used before.
+        admin.query("CREATE DATABASE drover OWNER drover STRATEGY file_copy")
 
 
 class MariaDb:

@@ -15,9 +15,9 @@ from harness import case, run_cases, same
 KINDS = ("sqlite", "mariadb", "postgres", "pgbouncer-transaction")
 # For each dialect: a query, its result on a new server, and the statements that change that result.
 SETTINGS = {
-    "postgres": ("SELECT current_setting('work_mem'), current_setting('lock_timeout'), rolcreatedb, d.oid"
-                 " FROM pg_roles, pg_database d WHERE rolname = user AND datname = current_database();",
-                 "4MB\t0\tf\t16385\n",
+    "postgres": ("SELECT current_setting('work_mem'), current_setting('lock_timeout'), rolcreatedb"
+                 " FROM pg_roles WHERE rolname = user;",
+                 "4MB\t0\tf\n",
                  "ALTER SYSTEM SET work_mem = '5MB'; SELECT pg_reload_conf(); ALTER ROLE drover CREATEDB;"
                  "ALTER ROLE drover SET lock_timeout = '9s';"),
     "mariadb": ("SELECT @@read_only, @@time_zone, count(*) FROM information_schema.user_privileges"
