@@ -89,6 +89,8 @@ class Site:
         self.db = self.connect()
         if self.kind == "sqlite":
             self.sql("PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF")
+        elif self.kind == "mysql":  # its default character set depends on the build
+            self.sql("ALTER DATABASE drover CHARSET utf8mb4; USE drover")
         self.tables = []
         self.forget()
 
