@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What a front does differently from a plain table, although its definition and guards are in
- * place. tests/e2e/tables/test_table_front_statements.py finds these kinds. Runs on the thread that owns the store.
+ * place. tests/e2e/tables/test_table_front_statements.py finds these kinds. Runs on the thread that
+ * owns the store.
  */
 #include "shards/front_private.h"
 

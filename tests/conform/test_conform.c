@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels: core=!mongodb slow mysql */
 /* Runs the one list of promises on every store adapter this build has.
- * Usage: test_conform [PART], for the fixtures whose names contain PART, or with !PART the others. */
+ * Usage: test_conform [PART], for the fixtures whose names contain PART, or with !PART the others.
+ */
 #include <stdio.h>
 #include <string.h>
 

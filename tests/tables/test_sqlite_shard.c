@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core quick */
+/* labels: slow core quick */
 /* The promises of shards/shard.h, kept by SQLite files. */
 #include "shards/admin.h"
 #include "support/sqlite_waits.h"

@@ -213,8 +213,8 @@ static enum dr_code refuse_copy(struct dr_queue *q, struct dr_err *err)
                      "the bucket. If the copy has replaced it, run drover health --recover --yes");
 }
 
-/* Whether the archive is due for its owner too. The owner may have gone on with the operation since
- * the import, and then the date in its manifest counts. */
+/* Whether the archive is due for its owner too. Unless the operation was done at the import and
+ * still is, the owner may have ended it later, and then the date in its manifest counts. */
 static bool is_due_for_owner(struct dr_queue *q, const struct dr_op *op)
 {
     struct dr_manifest manifest = {0};
@@ -225,9 +225,8 @@ static bool is_due_for_owner(struct dr_queue *q, const struct dr_op *op)
     }
     const bool is_read = dr_manifest_load(&place, &manifest, NULL) == DR_OK;
     const json_t *facts = is_read ? manifest.facts : NULL;
-    const bool is_unchanged =
-        strcmp(dr_json_get_string(facts, "status"), dr_op_status_name(op->status)) == 0 &&
-        dr_json_get_integer(facts, "items_done") <= (json_int_t)op->items_done;
+    const bool is_unchanged = op->status == DR_O_DONE && strcmp(dr_json_get_string(facts, "status"),
+                                                                dr_op_status_name(DR_O_DONE)) == 0;
     const bool is_due = dr_json_get_integer(facts, "ended_ms") != 0 &&
                         (is_unchanged || dr_json_get_integer(facts, "expires_ms") <= now);
     dr_manifest_fini(&manifest);

@@ -217,6 +217,16 @@ enum occasion {
     TO_REPAIR,
 };
 
+/* The owner's manifest says whether it is done with the archive, and when that expires. So an
+ * importer leaves it as it is, unless it has rolled back items itself. */
+static bool is_owners_to_write(struct dr_queue *q, const struct dr_op *op,
+                               const struct dr_inventory *v)
+{
+    return op->origin.op_id != 0 && v->manifest_error.code == DR_OK &&
+           (json_int_t)op->items_undone <= dr_json_get_integer(v->manifest.facts, "items_undone") &&
+           dr_custody_check_owner(q, op, NULL) != DR_OK;
+}
+
 static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occasion,
                            struct dr_err *err)
 {
@@ -235,7 +245,7 @@ static enum dr_code record(struct dr_queue *q, int64_t op_id, enum occasion occa
     if (is_empty && occasion != BEFORE_ARCHIVING && op.origin.archive_url[0] != '\0') {
         DR_TRY(dr_custody_check_mark_of(q, &op, err)); /* this may be the wrong bucket */
     }
-    if (is_wanted) {
+    if (is_wanted && !is_owners_to_write(q, &op, &v)) {
         DR_TRY(write_manifest(q, &op, &v, err));
     }
     if (is_wanted || (occasion == WHEN_DUE && op.ended_at != 0)) {

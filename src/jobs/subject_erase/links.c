@@ -368,6 +368,13 @@ static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
     c->strangers++;
 }
 
+/* Whether the rows of a followed key cannot stay, because their parent is deleted. */
+static bool needs_parent(const struct subject_link *l)
+{
+    return l->parent->action == DR_SUBJECT_DELETE &&
+           (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
+}
+
 struct dependents {
     struct subject_search *search;
     const struct dr_sql_table *table;
@@ -394,7 +401,7 @@ json_t *subject_links_dependents(struct subject_search *s, const struct dr_sql_t
     for (size_t i = 0; has_any && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         const struct dr_sql_foreign_key *k = l->key;
-        if (l->table == t && l->child != NULL && l->parent->action == DR_SUBJECT_DELETE) {
+        if (l->table == t && l->child != NULL && needs_parent(l)) {
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
             subject_rows_each(s, t, k->child_column, k->columns.count, tuples, take_dependent,
@@ -413,8 +420,7 @@ static bool may_be_in_the_way(const struct subject_search *s, const struct subje
     }
     return l->child == NULL
                ? l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL))
-               : json_object_size(l->child->withheld) > 0 &&
-                     (l->rule != SUBJECT_AS_DECLARED || !subject_key_resets(l->key));
+               : json_object_size(l->child->withheld) > 0 && needs_parent(l);
 }
 
 void subject_links_check(struct subject_search *s)

@@ -103,13 +103,14 @@ bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_
         if (s->site[i]->table != t) {
             continue;
         }
-        if (p->action != DR_SUBJECT_DELETE || p->owners != NULL || p->mentions != NULL ||
+        if (p->action != DR_SUBJECT_DELETE || p->mentions != NULL ||
             p->sharing != DR_SUBJECT_UNDECIDED) {
             return false;
         }
         is_listed = true;
     }
-    return is_listed && !s->wants_items && !subject_is_anchor(s, t);
+    return is_listed && !s->wants_items && !subject_names_owners(s, NULL) &&
+           !subject_is_anchor(s, t);
 }
 
 enum subject_role subject_role_given(const struct subject_search *s,

@@ -328,8 +328,8 @@ enum subject_role subject_role_given(const struct subject_search *s,
 /* Whether the map has "owners" for the table, or with NULL for any. */
 bool subject_names_owners(const struct subject_search *s, const struct dr_sql_table *t);
 /* Whether the map says "delete" of the table, and nothing about whose its rows are. They then go
- * with their parent, whoever else has a share in them. Never true of a table of people, or for an
- * export. */
+ * with their parent, whoever else has a share in them. Never true of a table of people, in a map
+ * with "owners", or for an export. */
 bool subject_is_plainly_deleted(const struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses a map that says both. */
 void subject_role_check(struct subject_search *s, const struct subject_reference *r);

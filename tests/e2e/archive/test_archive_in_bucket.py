@@ -371,6 +371,8 @@ def an_importer_keeps_what_the_owner_holds_or_has_gone_on_with(db):
     try:
         db.data = importer
         db.drover("archive", "import")
+        db.fill("other", "id int PRIMARY KEY", "n")
+        db.drover("sql", "purge", "--url", db.url, "--table", "other", "--where", "id = 1", "--irreversible", "--yes")
         assert not sweep_later(db, code=REFUSED)
         db.data = owner
         db.drover("run", "1")
@@ -384,6 +386,24 @@ def an_importer_keeps_what_the_owner_holds_or_has_gone_on_with(db):
         assert not sweep_later(db, code=(0, REFUSED))
     finally:
         db.data = owner
+    db.drover("rollback", "1", "--yes")
+    assert db.rows(table) == whole
+
+
+@case("sqlite")
+def an_importer_waits_for_the_date_of_an_operation_that_its_owner_stopped_later(db):
+    table, whole = begin(db)
+    db.purge(table, "id <= 500", fault="remote.put.after@5=kill", code=KILLED)
+    owner, importer = db.data, f"{db.folder}-importer"
+    db.data = importer
+    db.drover("archive", "import")
+    db.data = owner
+    db.drover("stop", "1")
+    db.drover("run", "1", code=None)
+    assert ask(db, "status", "1")["status"] == "stopped"
+    db.data = importer
+    assert not sweep_later(db, code=(0, REFUSED))
+    db.data = owner
     db.drover("rollback", "1", "--yes")
     assert db.rows(table) == whole
 

@@ -369,6 +369,7 @@ def shared_rows_need_a_decision_unless_the_map_deletes_them_and_their_parent(s):
     whispers = "\n  whispers: {store: db, find: [{sender_id: writers.id}%s]}"
     for places in (WRITERS % ("", "whispers: delete"),
                    WRITERS % ("", "whispers: delete, remarks: {action: delete, owners: [novel_id, user_id]}"),
+                   WRITERS % ("", "whispers: delete, remarks: delete, pictures: {action: delete, owners: [remark_id]}"),
                    WRITERS % ("shared: keep, ", "whispers: delete, remarks: delete"),
                    WRITERS % ("", "remarks: delete") + whispers % ""):
         s.write_map(places)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: soak-only=test_sqldb,test_sqldb_tls,test_password_leaks long
+# labels: plain=an_option_file_that_asks_for_tls soak-only=test_sqldb,test_sqldb_tls,test_password_leaks long
 """test_sql_connections.py BUILD [--long] [NAME...]: URLs, variables, client files, certificates and PgBouncer.
 
 drover runs with an empty home folder and without PG* and MYSQL_* variables. Every address is one of a test's servers.
