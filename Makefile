@@ -45,10 +45,10 @@ quick:
 	@tools/check.sh --changed $(BASE)
 	@tests/run.sh quick
 
-# ONLY=PATTERN chooses tests, here and in test-all.
+# ONLY=PATTERN chooses tests, here and in test-all. AS_SHIPPED=1 uses the optimised build of test-all.
 test:
 	@tools/deps.sh build test
-	@tests/run.sh core $(if $(ONLY),'$(ONLY)')
+	@tests/run.sh core $(if $(AS_SHIPPED),--as-shipped) $(if $(ONLY),'$(ONLY)')
 
 test-all:
 	@tools/deps.sh build test-all package

@@ -13,6 +13,7 @@ CORES = len(os.sched_getaffinity(0))
 
 # Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
 VARIANTS = {
+    "unoptimised": ("build/core", "-O0", []),
     "plain": ("build/test", "-O2", []),
     "asan": ("build/asan", "-O1", ["-DDROVER_SANITIZE=address"]),
     "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread"]),
@@ -46,7 +47,7 @@ def set_environment(templates):
         SQL_SERVER_TEMPLATES=os.path.abspath(templates))
     if shutil.which("ccache"):
         os.environ.update(CMAKE_C_COMPILER_LAUNCHER="ccache", CCACHE_BASEDIR=os.getcwd(), CCACHE_NOHASHDIR="1",
-                          CCACHE_DEPEND="1", CCACHE_SLOPPINESS="pch_defines,time_macros")
+                          CCACHE_DEPEND="1", CCACHE_INODECACHE="1", CCACHE_SLOPPINESS="pch_defines,time_macros")
 
 
 def cmake_flags(variant):

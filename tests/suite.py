@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import builds
@@ -22,11 +22,12 @@ STARTS_THREADS = re.compile(r"pthread_create|MHD_start_daemon")
 
 @dataclass
 class Run:
-    """One run of a test. Its `place` is a variant, or one of core, long, mysql and valkey, which use the plain one."""
+    """One run of a test. Its `place` is a variant, or one of quick, core, long, mysql and valkey."""
     place: str
     test: Test
     arguments: str = ""
     part: int = 0
+    is_optimised: bool = True
 
     @property
     def name(self):
@@ -34,7 +35,9 @@ class Run:
 
     @property
     def variant(self):
-        return self.place if self.place in builds.VARIANTS else "plain"
+        if self.place in builds.VARIANTS:
+            return self.place
+        return "plain" if self.is_optimised else "unoptimised"
 
 
 def short_run(place, test, cases=""):
@@ -47,7 +50,7 @@ def is_shipped_only(test):
 
 
 def quick_runs(test):
-    return [short_run("plain", test)] * test.has("quick")
+    return [short_run("quick", test)] * test.has("quick")
 
 
 def core_runs(test):
@@ -85,8 +88,10 @@ def coverage_runs(test):
 SIZES = {"quick": quick_runs, "core": core_runs, "all": all_runs, "soak": soak_runs, "coverage": coverage_runs}
 
 
-def choose_runs(size):
-    return [each for test in find_tests().values() for each in SIZES[size](test)]
+def choose_runs(size, is_as_shipped=False):
+    """The small sizes would spend most of their time on optimising drover, so by default they do not."""
+    is_optimised = is_as_shipped or size not in ("quick", "core")
+    return [replace(each, is_optimised=is_optimised) for test in find_tests().values() for each in SIZES[size](test)]
 
 
 def check_threads():
@@ -134,8 +139,9 @@ def make_tasks(runs, seconds):
 
 def main():
     parser = argparse.ArgumentParser(prog="tests/run.sh",
-                                     usage=f"%(prog)s [{'|'.join(SIZES)}] [--slice NAME] [--list] [PATTERN...]")
+                                     usage=f"%(prog)s [{'|'.join(SIZES)}] [OPTION...] [PATTERN...]")
     parser.add_argument("--list", action="store_true", help="name the tests and run none")
+    parser.add_argument("--as-shipped", action="store_true", help="run quick or core on the optimised build")
     parser.add_argument("--slice", choices=[*slices.SLICES, "list"], metavar="NAME", help="'list' names them")
     parser.add_argument("patterns", nargs="*", help="only tests whose name matches, such as 'asan raft/' or e2e/redis")
     words = sys.argv[1:]
@@ -148,7 +154,7 @@ def main():
         return 0
     check_threads()
     matches = re.compile("|".join(args.patterns)).search
-    runs = [each for each in choose_runs(size)
+    runs = [each for each in choose_runs(size, args.as_shipped)
             if matches(each.name) and (not args.slice or slices.find(each.name) == args.slice)]
     if not runs:
         parser.error(f"no test of the size '{size}' matches; `tests/run.sh SIZE --list` names the tests of a size")

@@ -16,7 +16,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 # Imitations of foreign servers, recorded releases, and the examples of the manual.
-NOT_CHECKED = ("tests/support/", "tests/released/", "tests/docs/")
+NOT_CHECKED = ("tests/support/", "tests/tools/test_manticore_standin.py", "tests/released/", "tests/docs/")
 # Texts that clients rely on: Qdrant's, the fence's error, a value of the API, and command lines.
 FIXED = re.compile("Format error in|Shard temporarily unavailable|Qdrant is running in standalone mode|Point with id|"
                    "drover: shard moved(, ask the catalog)?|shards per key|drover( [a-z]+)+|table node [a-z]+")

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The servers of test_policies_over_weeks.py, and the places in them that its application adds items to, touches and lists."""
+"""The servers of test_policies_over_weeks.py, and the places in them that its application adds items to, touches and
+lists."""
 import collections
 
 import sql_database

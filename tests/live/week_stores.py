@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The stores of test_nightly_cron_job.py. Each holds its data twice: drover purges one copy, the store's own DELETE the other.
+"""The stores of test_nightly_cron_job.py. Each holds its data twice: drover purges one copy, the store's own DELETE the
+other.
 
 Items whose fate depends on the very second (those that expire or are backdated during the run) have no twin.
 They are "racing" items: due before the run means gone, not due after the run means kept.

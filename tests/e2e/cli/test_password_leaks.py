@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # labels: long
-"""test_password_leaks.py BUILD [--long]: gives malformed URLs to commands, files and routes, and looks for the password.
+"""test_password_leaks.py BUILD [--long]: gives malformed URLs to commands, files and routes, and looks for the
+password.
 
 Every URL names a loopback port of ours on which nothing listens, or a host that cannot exist.
 A short run gives each place a few of the forms, in turn.

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""test_remote_commands.py BUILD [NAME...]: commands with --server give the local results, also while the daemon is away."""
+"""test_remote_commands.py BUILD [NAME...]: commands with --server give the local results, also while the daemon is
+away."""
 import contextlib
 import http.server
 import json

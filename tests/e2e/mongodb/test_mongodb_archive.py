@@ -140,8 +140,8 @@ def filters_agree_with_the_server(shop):
     shop.insert({"_id": i, "a": random_value(dice, 3), "b": random_value(dice, 1)} for i in range(600))
     trials = []
     for _ in range(80):
-        paths = dice.sample(["a", "b", "a.a", "a.b.a", "a.0", "b.1"], dice.choice([1, 1, 2]))
-        terms = {path: random_term(dice) for path in paths}
+        chosen = dice.sample(["a", "b", "a.a", "a.b.a", "a.0", "b.1"], dice.choice([1, 1, 2]))
+        terms = {path: random_term(dice) for path in chosen}
         if any(term[0].keys() & {"ne", "is_null"} and path[-1].isdigit() for path, term in terms.items()):
             continue  # the server's answer depends on its query engine
         found = shop.client.find(TENANT, "c", {path: term[1] for path, term in terms.items()})

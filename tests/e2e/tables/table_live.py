@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Live scenarios for test_table_lifecycle.py: two applications work while nodes join, leave, die and come back, and while
-columns are added."""
+"""Live scenarios for test_table_lifecycle.py: two applications work while nodes join, leave, die and come back, and
+while columns are added."""
 import contextlib
 import os
 import time

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A primary behind a front goes silent and closes no connection, as when its host loses power. test_table_lifecycle.py runs
-this: table_power_loss.py BUILD ENGINE. Needs root, because it drops packets in a network namespace of its own."""
+"""A primary behind a front goes silent and closes no connection, as when its host loses power. test_table_lifecycle.py
+runs this: table_power_loss.py BUILD ENGINE. Needs root, because it drops packets in its own network namespace."""
 import contextlib
 import ctypes
 import os
