@@ -370,18 +370,6 @@ static void dr_auto_addition(struct addition *a)
     json_decref(a->count.warnings);
 }
 
-/* A data folder keeps copies itself. A shared state has them only in a bucket. */
-static enum dr_code write_copy(struct dr_queue *q, const char *name, struct dr_err *err)
-{
-    char bucket[DR_ERR_BYTES];
-    DR_TRY(legal_compare(q, true, name, &(int64_t){0}, err));
-    if (!dr_queue_is_shared(q) || dr_queue_legal_watch(q)->archive_url != NULL) {
-        return DR_OK;
-    }
-    DR_TRY(dr_queue_legal_bucket(q, bucket, err));
-    return bucket[0] != '\0' ? DR_OK : dr_fail(err, DR_NOT_FOUND, "no bucket is configured");
-}
-
 /* Jobs obey the state, so a hold is in force without its copy, which any later comparison writes.
  * The state is read last, because a failover may have lost the hold meanwhile. */
 static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *a, json_t **out,
@@ -389,7 +377,7 @@ static enum dr_code copy_and_confirm(struct dr_queue *q, const struct addition *
 {
     struct dr_err why = {0};
     DR_AUTO(json) json_t *record = NULL;
-    const enum dr_code copied = write_copy(q, a->row.name, &why);
+    const enum dr_code copied = legal_compare(q, true, a->row.name, &(int64_t){0}, &why);
     const bool has_copy = copied == DR_OK;
     if (copied == DR_CORRUPT || copied == DR_UNSUPPORTED) { /* no later attempt would succeed */
         return dr_fail(err, copied, "legal hold %s is stored, but has no copy: %s", a->row.name,

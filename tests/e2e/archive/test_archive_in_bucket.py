@@ -399,7 +399,6 @@ def an_importer_waits_for_the_date_of_an_operation_that_its_owner_stopped_later(
     db.drover("archive", "import")
     db.data = owner
     db.drover("stop", "1")
-    db.drover("run", "1", code=None)
     assert ask(db, "status", "1")["status"] == "stopped"
     db.data = importer
     assert not sweep_later(db, code=(0, REFUSED))

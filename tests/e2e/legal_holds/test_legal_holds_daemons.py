@@ -209,14 +209,6 @@ def only_jobs_under_a_hold_need_the_bucket(site):
 
 
 @case("postgres")
-def a_hold_has_no_copy_while_no_bucket_is_known(site):
-    machine = Machine(site)
-    del machine.env["DROVER_ARCHIVE"]
-    record = hold(machine, Purge(site), "case")
-    assert record["active"] and not record["has_copy"], record
-
-
-@case("postgres")
 def a_hold_from_a_machine_without_keys_is_obeyed_and_copied_by_the_next_job(site):
     counsel, worker, purge = Machine(site), Machine(site), Purge(site)
     delete(worker, Purge(site))
