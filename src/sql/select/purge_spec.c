@@ -89,6 +89,10 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
     const json_t *moment = json_object_get(job, "moment");
     const char *written = dr_json_get_text(job, "where");
     out->is_slice = json_object_get(job, "slice") != NULL;
+    const bool is_ranked = json_object_get(job, "keep_newest") != NULL;
+    const char *asked = out->is_slice ? dr_json_get_text(job, "slice") : written;
+    out->is_fixed = out->is_slice && !is_ranked;
+    out->reads_other_rows = !is_ranked && asked != NULL && strcasestr(asked, "select") != NULL;
     if (out->is_slice) {
         return read_where(job, "slice", is_postgres, a, &out->where, err);
     }

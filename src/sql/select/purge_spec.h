@@ -22,7 +22,9 @@ struct dr_purge_spec {
     const char *finding_index; /* finds the rows faster than the key that is walked, or NULL */
     const char *listed_index;  /* finds the rows, but not in the key's order (key_list.h) */
     bool allow_no_key;
-    bool is_slice; /* `where` lists fixed keys, so it is costly to send */
+    bool is_slice;         /* `where` lists fixed keys, so it is costly to send */
+    bool is_fixed;         /* such a slice, which selects the same rows in whatever order they go */
+    bool reads_other_rows; /* a row can stop matching although it is unchanged */
     bool drops_partitions, drops_table;
     bool must_not_sort; /* left to itself, PostgreSQL would sort the table for every batch */
 };

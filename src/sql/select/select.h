@@ -97,6 +97,11 @@ struct dr_sql_selection {
     /* {TABLE: [COLUMN, KEY]}: those other tables whose rows go only together with the one selected
      * row whose column KEY their COLUMN refers to. May be NULL. */
     const json_t *own_children;
+    /* The links along which rows are deleted or reset, or NULL: [{"child", "parent", "from":
+     * [COLUMN], "to": [COLUMN], "deletes", "is_unique": a child has one parent by it, "quoted": the
+     * child as SQL, "serial": its key as SQL if that is one integer}]. */
+    const json_t *links;
+    const char *mask;          /* names the columns that change, if no row is deleted; or NULL */
     const char *history_table; /* or NULL */
     bool allows_triggers;
     bool asks_extent; /* the table could not be counted */
@@ -107,6 +112,7 @@ struct dr_sql_selection {
 
 /* Each kind of warning has a place of its own, so that none hides another. */
 enum dr_sql_warning {
+    DR_SQL_WARNS_OF_UNCHECKED,
     DR_SQL_WARNS_OF_CONVERSION,
     DR_SQL_WARNS_OF_REPEATED_HOUR,
     DR_SQL_WARNS_OF_HEADING,
@@ -128,6 +134,7 @@ struct dr_sql_fixed {
     const char *watched;      /* columns whose change spares a row, or NULL */
     bool has_key;             /* the slices name rows by a key, or by SQLite's rowid */
     const char *key[DR_KEY_PARTS_MAX + 1];     /* the key's columns; ends with NULL */
+    const char *index_advice;                  /* for keep_newest, or NULL */
     const char *warning[DR_SQL_WARNING_KINDS]; /* each may be NULL */
 };
 
