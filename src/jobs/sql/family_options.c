@@ -4,7 +4,57 @@
 
 #include <string.h>
 
-/* "events.user_id=users", or the JSON of a job's relation. */
+#include "base/json_build.h"
+#include "base/words.h"
+
+/* One name, or a list of those that are joined by "+". */
+static json_t *columns_json(const char *from, const char *upto)
+{
+    const char *plus = memchr(from, '+', (size_t)(upto - from));
+    if (plus == NULL) {
+        return json_stringn(from, (size_t)(upto - from));
+    }
+    json_t *names = json_array();
+    for (; plus != NULL; from = plus + 1, plus = memchr(from, '+', (size_t)(upto - from))) {
+        dr_json_push(&names, json_stringn(from, (size_t)(plus - from)));
+    }
+    dr_json_push(&names, json_stringn(from, (size_t)(upto - from)));
+    return names;
+}
+
+/* The next ",KEY=", or the end of the text. Other commas belong to a name or value. */
+static const char *find_setting(const char *text)
+{
+    const char *at = strchrnul(text, ',');
+    while (*at != '\0' && at[1 + strcspn(at + 1, ",=")] != '=') {
+        at = strchrnul(at + 1, ',');
+    }
+    return at;
+}
+
+static enum dr_code add_setting(json_t *relation, const char *key, const char *value,
+                                struct dr_err *err)
+{
+    if (strcmp(key, "references") == 0) {
+        return dr_json_set(relation, key, columns_json(value, strchr(value, '\0')), err);
+    }
+    if (dr_is_listed(key, "on_delete on-delete")) {
+        const char *rule = dr_is_listed(value, "set-null set_null") ? "set null" : value;
+        return dr_json_set(relation, "on_delete", json_string(rule), err);
+    }
+    if (!dr_starts_with(key, "when.")) {
+        return dr_fail(err, DR_USAGE,
+                       "--relation: expected references, when.COLUMN or on_delete, not \"%.80s\"",
+                       key);
+    }
+    if (json_object_get(relation, "when") == NULL) {
+        DR_TRY(dr_json_set(relation, "when", json_object(), err));
+    }
+    return dr_json_set(json_object_get(relation, "when"), key + strlen("when."), json_string(value),
+                       err);
+}
+
+/* "notes.owner=users,when.type=User", or the JSON of a job's relation. The caller releases *out. */
 static enum dr_code parse_relation(const char *text, json_t **out, struct dr_err *err)
 {
     if (text[0] == '{') {
@@ -16,8 +66,16 @@ static enum dr_code parse_relation(const char *text, json_t **out, struct dr_err
         return dr_fail(err, DR_USAGE,
                        "--relation: expected TABLE.COLUMN=PARENT, such as events.user_id=users");
     }
-    *out = json_pack("{s:s#, s:s#, s:s}", "table", text, (int)(dot - text), "column", dot + 1,
-                     (int)(sign - dot - 1), "of", sign + 1);
+    const char *at = find_setting(sign);
+    *out = json_pack("{s:s#, s:o, s:s#}", "table", text, (int)(dot - text), "column",
+                     columns_json(dot + 1, sign), "of", sign + 1, (int)(at - sign - 1));
+    while (*out != NULL && *at != '\0') {
+        sign = strchr(at, '=');
+        DR_AUTO(free) char *key = dr_strndup(at + 1, (size_t)(sign - at - 1));
+        at = find_setting(sign);
+        DR_AUTO(free) char *value = dr_strndup(sign + 1, (size_t)(at - sign - 1));
+        DR_TRY(add_setting(*out, key, value, err));
+    }
     return DR_OK;
 }
 
@@ -28,9 +86,9 @@ static enum dr_code add_relations(struct dr_draft *d, struct dr_err *err)
         DR_TRY(dr_json_set(d->job, "relations", json_array(), err));
     }
     for (size_t i = 0; i < json_array_size(given); i++) {
-        json_t *relation = NULL;
+        DR_AUTO(json) json_t *relation = NULL;
         DR_TRY(parse_relation(json_string_value(json_array_get(given, i)), &relation, err));
-        DR_TRY(dr_json_add(json_object_get(d->job, "relations"), relation, err));
+        DR_TRY(dr_json_add(json_object_get(d->job, "relations"), json_incref(relation), err));
     }
     return DR_OK;
 }
@@ -41,8 +99,8 @@ static enum dr_code add_tenant(struct dr_draft *d, const char *text, struct dr_e
     if (sign == NULL) {
         return dr_fail(err, DR_USAGE, "--tenant: expected COLUMN=VALUE, such as account_id=42");
     }
-    json_t *tenant =
-        json_pack("{s:s#, s:s}", "column", text, (int)(sign - text), "value", sign + 1);
+    json_t *tenant = json_pack("{s:s#, s:s, s:O*}", "column", text, (int)(sign - text), "value",
+                               sign + 1, "row", json_object_get(d->given, "tenant-row"));
     return dr_json_set(d->job, "tenant", tenant, err);
 }
 
@@ -51,8 +109,9 @@ enum dr_code dr_sql_family_adopt(struct dr_draft *d, const char *option, struct 
     static const struct dr_option own[] = {DR_OPTIONS_FAMILY, {0}};
     const json_t *given = json_object_get(d->given, option);
     given = json_is_false(given) ? NULL : given;
-    bool is_skipping =
-        dr_json_get_flag(d->job, "skip_referenced") && json_object_get(d->job, "table") != NULL;
+    bool is_skipping = (dr_json_get_flag(d->job, "skip_referenced") ||
+                        json_object_get(d->job, "set_null") != NULL) &&
+                       json_object_get(d->job, "table") != NULL;
     if (given == NULL && !is_skipping && json_object_get(d->job, "cut_chain") == NULL) {
         for (const struct dr_option *o = own; o->name != NULL; o++) {
             if (json_object_get(d->given, o->name) != NULL) {

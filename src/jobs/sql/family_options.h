@@ -13,7 +13,12 @@
     {"keep", "TABLE", "never touch this table, so its parents stay; may be repeated", \
      DR_OPT_TEXT, .key = "keep", .is_many = true, .shown = 7, \
      .traits = DR_KEY_PLAIN | DR_KEY_NAMES, .safe_edit = DR_EDIT_MORE_ITEMS}, \
-    {"relation", "TABLE.COL=PARENT", "a foreign key that is not declared; may be repeated", \
+    {"set-null", "TABLE.COL", "unlink these children instead of deleting them; may be repeated", \
+     DR_OPT_TEXT, .key = "set_null", .is_many = true, .shown = 8, \
+     .traits = DR_KEY_PLAIN | DR_KEY_NAMES}, \
+    {"relation", "TABLE.COL=PARENT", \
+     "an undeclared foreign key; may be repeated. Join columns with +, and append " \
+     ",references=COL ,when.COL=VALUE or ,on_delete=set-null|keep", \
      DR_OPT_TEXT, .is_many = true}, \
     {"skip-referenced", NULL, "leave and count rows that something still refers to", \
      DR_OPT_FLAG, .key = "skip_referenced", .shown = 9, .traits = DR_KEY_PLAIN, \

@@ -16,6 +16,8 @@ static const struct dr_option options[] = {
      .key = "drop_when_empty", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF},
     {"tenant-column", "COL=VALUE", "SQL: only the rows with this value, and their children",
      .type = DR_OPT_TEXT, .shown_as = "tenant"},
+    {"tenant-row", "TABLE.COL", "with --tenant: also the tenant's own row, such as accounts.id",
+     .type = DR_OPT_TEXT},
     DR_OPTIONS_FAMILY,
     DR_OPTIONS_SQL_CONSENT,
     DR_OPTION_STORE,
@@ -32,6 +34,10 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
         return dr_fail(err, DR_USAGE,
                        "drover tenant drop needs --database or --tenant; see drover help "
                        "tenant drop");
+    }
+    if (json_object_get(d->given, "tenant-row") != NULL &&
+        json_object_get(d->given, "tenant-column") == NULL) {
+        return dr_fail(err, DR_USAGE, "--tenant-row needs --tenant");
     }
     return dr_sql_family_adopt(d, "tenant-column", err);
 }

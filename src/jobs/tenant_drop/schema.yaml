@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: Apache-2.0
 tenant.drop:
   required: [database]
-  without: [keep, skip_referenced]
+  without: [keep, set_null, skip_referenced]

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Answers questions about what triggers may write. */
+#include "sql/rows/effects.h"
+
 #include <string.h>
 #include <strings.h>
 
@@ -139,4 +141,35 @@ void sql_rows_report_effects(struct sql_run *r, const struct sql_target *t,
     if (d.to[0] != '\0') {
         r->x.rc = dr_restore_differ(r->load->restore, &d, &r->err);
     }
+}
+
+static enum dr_sql_unlinking find_unlinking(const struct sql_effects *e, const char *child,
+                                            const char *column)
+{
+    if (e->is_unclear) {
+        return DR_UNLINKS_PERHAPS;
+    }
+    if (sql_rows_sets(e, child, column) == SQL_LEAVES) {
+        return DR_UNLINKS_NEVER;
+    }
+    for (size_t i = 0; i < e->count; i++) {
+        if (assigns(&e->at[i], child, column) &&
+            !dr_sql_token_is(dr_sql_token_after((struct dr_sql_token){e->at[i].value, 0}),
+                             "null")) {
+            return DR_UNLINKS_PERHAPS;
+        }
+    }
+    return sql_rows_does(e, SQL_DELETES, child) ? DR_UNLINKS_PERHAPS : DR_UNLINKS_BY_NULL;
+}
+
+enum dr_code dr_sql_loader_unlinks(struct dr_sql_loader *loader, const struct dr_sql_table *parent,
+                                   const char *child, const char *column,
+                                   enum dr_sql_unlinking *out, struct dr_err *err)
+{
+    struct sql_run r;
+    sql_rows_run_init(&r, loader, NULL);
+    struct sql_known *k = sql_rows_know(&r, parent->schema, parent->listed_name, false);
+    *out = k == NULL ? DR_UNLINKS_PERHAPS
+                     : find_unlinking(&sql_rows_read_triggers(&r, k)->delete, child, column);
+    return sql_rows_run_fini(&r, err);
 }

@@ -3,27 +3,29 @@
  * tables of handles, so a row that is reached in two ways counts once and no row reaches drover. */
 #include "jobs/sql/family/model_private.h"
 
-enum set { CHOSEN, REACHED, HELD };
+enum set { CHOSEN, REACHED, HELD, SET_COUNT };
 /* What a copy of a set is for. The links of a leaf take one number each, from COPY_LINK on. */
 enum { COPY_TARGET, COPY_HELD, COPY_LINK };
 
-static const char *set_name(const struct family_model *m, const struct family_table *t,
-                            enum set set)
+static const char *set_name(struct family_model *m, const struct family_table *t, enum set set)
 {
+    if (m->has_inline_sets) {
+        return family_inline_text(m, &t->inline_sets[set]);
+    }
     const char *schema = m->db->x.syntax->temp_schema;
     return dr_sql_format(&m->db->x, "%s.drover_set_%d_%zu",
                          schema != NULL ? schema : dr_sql_name(&m->db->x, m->database), (int)set,
                          t->number);
 }
 
-const char *family_census_chosen(const struct family_model *m, const struct family_table *t)
+const char *family_census_chosen(struct family_model *m, const struct family_table *t)
 {
     return m->is_whole ? t->quoted : set_name(m, t, CHOSEN);
 }
 
 /* Makes the set from `rows`, the text after FROM. Returns their number, except on SQLite. MariaDB
  * and MySQL may require a primary key, and a handle may be too long. */
-static uint64_t create_set(const struct family_model *m, struct family_table *t, enum set set,
+static uint64_t create_set(struct family_model *m, struct family_table *t, enum set set,
                            const char *rows)
 {
     struct family_db *db = m->db;
@@ -51,10 +53,42 @@ static uint64_t create_set(const struct family_model *m, struct family_table *t,
     return db->x.count;
 }
 
+static void use_inline_sets(struct family_model *m)
+{
+    m->has_inline_sets = true;
+    for (size_t i = 0; i < m->order_count; i++) {
+        struct family_table *t = m->order[i];
+        t->inline_sets = family_alloc(m->db, SET_COUNT, sizeof *t->inline_sets);
+        for (size_t set = 0; set < SET_COUNT; set++) {
+            t->inline_sets[set] = (struct family_inline_set){{.table = t}, ""};
+        }
+    }
+}
+
+static bool can_create_sets(struct family_model *m)
+{
+    struct dr_sql_script *x = &m->db->x;
+    if (x->is_pg) {
+        return !x->info->is_read_only &&
+               dr_sql_count(x, "SELECT has_database_privilege(current_database(), 'TEMP')") > 0;
+    }
+    if (x->dialect == DR_SQL_MARIADB) {
+        dr_sql_exec(x, "CREATE TEMPORARY TABLE IF NOT EXISTS %s.drover_trial (n INT PRIMARY KEY)",
+                    dr_sql_name(x, m->database));
+    }
+    return !dr_sql_forgive(x, DR_DENIED) && !dr_sql_forgive(x, DR_READONLY);
+}
+
 /* Adds `rows` to the set, which is made anew if `is_first`. Returns their number. */
-static uint64_t fill_set(const struct family_model *m, struct family_table *t, enum set set,
+static uint64_t fill_set(struct family_model *m, struct family_table *t, enum set set,
                          const char *rows, bool is_first)
 {
+    if (m->has_inline_sets) {
+        if (is_first) {
+            t->inline_sets[set] = (struct family_inline_set){{.table = t}, ""};
+        }
+        return family_inline_add(m, &t->inline_sets[set], rows);
+    }
     if (is_first && m->db->x.dialect != DR_SQL_SQLITE) {
         return create_set(m, t, set, rows);
     }
@@ -66,7 +100,7 @@ static uint64_t fill_set(const struct family_model *m, struct family_table *t, e
     return m->db->x.count;
 }
 
-uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
+uint64_t family_census_add(struct family_model *m, struct family_table *t, const char *rows,
                            bool is_first)
 {
     return fill_set(m, t, CHOSEN, rows, is_first);
@@ -74,11 +108,11 @@ uint64_t family_census_add(const struct family_model *m, struct family_table *t,
 
 /* A name for a set in a statement that may name the set elsewhere too. On MySQL that is a copy,
  * which lasts until the next call with the same `number`. */
-static const char *second_name(const struct family_model *m, const struct family_table *t,
-                               enum set set, size_t number)
+static const char *second_name(struct family_model *m, const struct family_table *t, enum set set,
+                               size_t number)
 {
     struct family_db *db = m->db;
-    if (!db->names_temporary_once) {
+    if (!db->names_temporary_once || m->has_inline_sets) {
         return set_name(m, t, set);
     }
     const char *copy =
@@ -128,30 +162,30 @@ static const char *is_not_in(struct family_db *db, const struct family_columns *
 
 /* Adds the rows of `source` that meet the condition to a set of `*size` rows. Returns how many
  * were new. A set without rows may be missing or outdated. */
-static uint64_t extend(const struct family_model *m, struct family_table *t, enum set set,
+static uint64_t extend(struct family_model *m, struct family_table *t, enum set set,
                        const char *source, const char *condition, uint64_t *size)
 {
     struct family_db *db = m->db;
-    const char *name = set_name(m, t, set);
     const char *is_new =
         *size == 0 ? "1 = 1"
                    : is_not_in(db, &t->key, &t->key, second_name(m, t, set, COPY_TARGET), "");
     const char *rows = dr_sql_format(&db->x, "%s WHERE %s AND %s", source, condition, is_new);
     const uint64_t added = fill_set(m, t, set, rows, *size == 0);
-    if (added > *size && db->x.is_pg) {
-        dr_sql_exec(&db->x, "ANALYZE %s", name);
+    if (added > *size && db->x.is_pg && !m->has_inline_sets) {
+        dr_sql_exec(&db->x, "ANALYZE %s", set_name(m, t, set));
     }
     *size += added;
     return added;
 }
 
 /* `t` is the table whose set of reached rows the statement names elsewhere, or NULL. */
-static const char *is_reached(const struct family_model *m, const struct family_link *l,
+static const char *is_reached(struct family_model *m, const struct family_link *l,
                               const struct family_table *t)
 {
     const char *parents = l->parent == t ? second_name(m, l->parent, REACHED, COPY_LINK)
                                          : set_name(m, l->parent, REACHED);
-    return dr_sql_format(&m->db->x, "%s%s", family_is_in(m->db, &l->from, &l->to, parents),
+    return dr_sql_format(&m->db->x, "%s%s",
+                         family_is_in(m->db, &l->from, family_converted(m->db, l), parents),
                          l->when);
 }
 
@@ -235,7 +269,7 @@ static uint64_t grow_held(struct family_model *m, struct family_table *t)
                 ? "1 = 1"
                 : family_is_in(db, &c->key, &c->key, second_name(m, c, HELD, COPY_HELD)));
         l->rows += extend(m, t, HELD, set_name(m, t, REACHED),
-                          family_is_in(db, &l->to, &l->from, staying), &t->held);
+                          family_is_in(db, family_converted(db, l), &l->from, staying), &t->held);
     }
     return t->held - before;
 }
@@ -269,6 +303,12 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
                : dr_sql_format(&db->x, "(%s) AND %s", condition, t->restorable.sql);
 }
 
+/* Inline sets may repeat the seed in any later statement. */
+static void leave_zone(const struct family_model *m)
+{
+    family_leave_zone(m->db, m->has_inline_sets ? NULL : m->zone);
+}
+
 static void choose(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
@@ -294,6 +334,9 @@ static void choose(struct family_model *m, struct family_table *t)
 void family_census_choose(struct family_model *m)
 {
     bool has_keep = false;
+    if (m->db->is_dry_run && family_ok(m->db) && !can_create_sets(m)) {
+        use_inline_sets(m);
+    }
     if (family_is_connected(m->db)) {
         m->db->x.rc = dr_sqldb_pin(m->db->server, &m->db->err);
     }
@@ -307,14 +350,14 @@ void family_census_choose(struct family_model *m)
             has_keep = has_keep || l->action == FAMILY_KEEP;
         }
     }
-    family_leave_zone(m->db, m->zone);
+    leave_zone(m);
     if (has_keep && !m->is_whole) {
         leave_out_held(m);
     }
 }
 
 /* Those that meet `stays`, which all do while no row of their table goes. */
-static uint64_t count_children(const struct family_model *m, const struct family_link *l,
+static uint64_t count_children(struct family_model *m, const struct family_link *l,
                                const char *stays)
 {
     return l->is_probed && l->child->rows == 0 && l->child->seed == NULL
@@ -333,7 +376,7 @@ static bool loses_references(const struct family_table *t)
 }
 
 /* A table without children needs no set. Returns the condition for its rows that stay. */
-static const char *count_leaf(const struct family_model *m, struct family_table *t)
+static const char *count_leaf(struct family_model *m, struct family_table *t)
 {
     struct family_db *db = m->db;
     const char *stays =
@@ -345,8 +388,9 @@ static const char *count_leaf(const struct family_model *m, struct family_table 
             l->rows = count_children(m, l, stays);
             t->rows += l->rows;
             const char *parents = second_name(m, l->parent, REACHED, copy++);
-            stays = dr_sql_format(&db->x, "%s AND %s", stays,
-                                  is_not_in(db, &l->from, &l->to, parents, l->when));
+            stays =
+                dr_sql_format(&db->x, "%s AND %s", stays,
+                              is_not_in(db, &l->from, family_converted(db, l), parents, l->when));
         }
     }
     return stays;
@@ -359,7 +403,7 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
     family_enter_zone(db, m->zone);
     bool has_row =
         t->seed != NULL && dr_sql_count(&db->x, query, t->quoted, t->seed, condition) > 0;
-    family_leave_zone(db, m->zone);
+    leave_zone(m);
     for (const struct family_link *l = t->links_up; l != NULL && !has_row && !m->is_whole;
          l = l->next_up) {
         has_row = l->action == FAMILY_DELETE && leads_to_rows(l) &&

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/backoff.h"
+#include "base/url.h"
 #include "sql/table/table.h"
 
 enum { BLOCK_BYTES = 256 * 1024, SKIP_LOCKED_MARIADB = 100600, SKIP_LOCKED_MYSQL = 80001 };
@@ -60,6 +61,11 @@ void family_db_open(struct family_db *db, const char *url)
     db->x.owns_arena = true;
     db->x.prepare = prepare_statement;
     db->x.rc = rc;
+    if (rc == DR_BUSY && !dr_url_is_file(url)) {
+        dr_wrap(
+            &db->err,
+            "a purge with children needs 2 connections; raise the login's limit, or close others");
+    }
     if (db->x.dialect != DR_SQL_SQLITE) {
         note_abilities(db);
         return;

@@ -7,6 +7,8 @@
  * batches work in the same way. */
 #include "jobs/sql/family/run_private.h"
 
+#include <inttypes.h>
+
 #include "base/json_build.h"
 #include "sql/text/sqltext.h"
 
@@ -67,11 +69,50 @@ static struct family_rows lock_roots(struct family_run *r, const struct family_r
                        dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, keys),
                                      family_erasable(db, t, seed)),
                        is_skipping ? " FOR UPDATE SKIP LOCKED" : db->x.syntax->delete_lock);
+    /* The subquery has not seen the child of a writer that this statement waited for. */
+    if (db->x.dialect != DR_SQL_SQLITE && locked.count > 0 && dr_sql_has_name(seed, "select") &&
+        json_object_get(r->job, "keep_newest") == NULL) {
+        locked = family_handles(
+            db, t, dr_sql_format(&db->x, "%s AND (%s) IS TRUE", family_by_key(db, &locked), seed),
+            "");
+    }
     family_leave_zone(db, r->model->zone);
     if (is_skipping && locked.count < keys->count && family_keys_matching(r, keys) > locked.count) {
         r->state.needs_pass = true;
     }
     return locked;
+}
+
+/* PostgreSQL. Rows are chosen in the job's time zone and archived in UTC, so they are locked first,
+ * and then deleted by their positions. */
+static void erase_keyless(struct family_run *r, struct family_table *t)
+{
+    struct family_db *db = &r->db;
+    const char *due = family_erasable(db, t, t->seed);
+    family_enter_zone(db, r->model->zone);
+    const struct dr_sql_rows found = dr_sql_query(
+        &db->x,
+        "WITH due AS (SELECT tableoid AS part, ctid AS place FROM %s WHERE %s LIMIT %" PRIu64
+        " FOR UPDATE) "
+        "SELECT string_agg(term, ' OR '), (SELECT count(*) FROM due) FROM (SELECT format('tableoid "
+        "= %%s AND ctid = ANY (%%L)', part, array_agg(place)) AS term "
+        "FROM (TABLE due LIMIT %" PRIu64 ") batch GROUP BY part) terms",
+        t->quoted, due, r->rows_max + 1, r->rows_max);
+    family_leave_zone(db, r->model->zone);
+    if (found.count == 0) {
+        return;
+    }
+    const uint64_t count = (uint64_t)found.at[0][1].number;
+    family_set(db, db->x.syntax->use_indexes);
+    const uint64_t deleted =
+        found.at[0][0].text == NULL ? 0 : family_delete_where(r, t, found.at[0][0].text);
+    if (deleted < count && deleted < r->rows_max) {
+        dr_sql_fail(&db->x, DR_CONFLICT,
+                    "locked rows of %s were not deleted; check for triggers that prevent it",
+                    t->shown);
+    } else if (deleted < count && r->stop == FAMILY_GOING) {
+        r->stop = FAMILY_FULL;
+    }
 }
 
 static void erase_families(struct family_run *r, const struct family_rows *keys)
@@ -81,6 +122,10 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
      * back. */
     r->is_hasty = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
+    if (keys->table->key.count == 0 && dr_json_get_flag(r->job, "allow_no_key")) {
+        erase_keyless(r, keys->table);
+        return;
+    }
     if (keys->table->key.count == 0) {
         family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
         return;

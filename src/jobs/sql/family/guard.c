@@ -60,8 +60,11 @@ static void guard_table(const struct family_model *m, const json_t *job,
     }
     if (needs_key && t->key.count == 0) {
         dr_sql_fail(&db->x, DR_REFUSED,
-                    "%s needs a primary key, or a unique index over columns that are NOT NULL",
-                    t->shown);
+                    "%s needs a primary key, or a unique index over columns that are NOT NULL%s",
+                    t->shown,
+                    t->seed == NULL || t->links != NULL || events == DR_SQL_ON_UPDATE ? ""
+                    : db->x.is_pg ? "; or set \"allow_no_key\": true"
+                                  : "; nothing refers to it, so leave out --with-children");
     }
 }
 
@@ -99,8 +102,10 @@ static void guard_reset(const struct family_model *m, const json_t *job,
         dr_sql_fail(
             &m->db->x, DR_REFUSED,
             "%s (%s) cannot be reset when a row of %s goes: it is NOT NULL or part of a key; "
-            "give it another \"on_delete\" in \"relations\"",
-            l->child->shown, l->reset.text, l->parent->shown);
+            "without --set-null, --relation %s.%s=%s deletes such rows, and --keep %s keeps their "
+            "parents",
+            l->child->shown, l->reset.text, l->parent->shown, l->child->shown,
+            family_names(m->db, &l->from, "+"), l->parent->shown, l->child->shown);
     }
 }
 
@@ -129,7 +134,8 @@ static void guard_link(const struct family_model *m, const json_t *job, const st
         guard_parent_index(m->db, l);
     }
     for (size_t i = 0; !l->is_declared && i < l->from.count; i++) {
-        if (l->from.at[i]->is_number && !l->to.at[i]->is_number) {
+        if (l->from.at[i]->is_number && !l->to.at[i]->is_number &&
+            !family_needs_conversion(l->from.at[i], l->to.at[i])) {
             dr_sql_fail(&m->db->x, DR_INPUT, "%s.%s holds numbers, so it cannot refer to %s.%s",
                         l->child->shown, l->from.at[i]->name, l->parent->shown, l->to.at[i]->name);
         }
@@ -152,6 +158,7 @@ static void guard_zone(const struct family_model *m, const struct family_table *
 void family_model_guard(const struct family_model *m, const json_t *job)
 {
     bool is_tenant = m->is_whole || json_object_get(job, "tenant") != NULL;
+    const bool allows_no_key = m->db->x.is_pg && dr_json_get_flag(job, "allow_no_key");
     unsigned events =
         DR_SQL_ON_DELETE | (dr_json_get_flag(job, "irreversible") ? 0 : DR_SQL_ON_INSERT);
     for (size_t i = 0; i < m->table_count; i++) { /* no consent allows orphans */
@@ -165,7 +172,7 @@ void family_model_guard(const struct family_model *m, const json_t *job)
     }
     for (size_t i = 0; i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
-        bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant);
+        bool needs_key = t->links != NULL || (t->seed != NULL && !is_tenant && !allows_no_key);
         guard_table(m, job, t, events, needs_key);
         if (m->db->x.dialect == DR_SQL_MARIADB && t->seed != NULL && m->zone != NULL) {
             guard_zone(m, t);

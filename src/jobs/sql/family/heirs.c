@@ -38,11 +38,8 @@ bool family_heirs_have_link(const struct family_link *l, const struct family_tab
 
 static json_t *describe_end(const struct family_table *t, const struct family_columns *columns)
 {
-    json_t *names = json_array();
-    for (size_t i = 0; i < columns->count; i++) {
-        dr_json_push(&names, json_string(columns->at[i]->name));
-    }
-    return json_pack("{s:s, s:s, s:o}", "schema", t->schema, "table", t->name, "columns", names);
+    return json_pack("{s:s, s:s, s:o}", "schema", t->schema, "table", t->name, "columns",
+                     family_names_json(columns));
 }
 
 void family_heirs_describe(struct family_model *m, const json_t *job)
@@ -82,4 +79,31 @@ bool family_heirs_cover(const struct family_table *t, const struct family_table 
         is_reached = l->is_declared || l->is_guard || l->is_inherited;
     }
     return is_reached || (is_heir && other->is_kept);
+}
+
+void family_heirs_measure(const struct family_model *m, const json_t *job, struct dr_collection *c)
+{
+    uint64_t seeded = 0, chosen = 0;
+    bool keeps_row = false;
+    for (size_t i = 0; i < m->order_count; i++) {
+        seeded += m->order[i]->seed != NULL;
+        chosen += m->order[i]->chosen;
+    }
+    if (seeded < 2 || chosen == 0 || json_object_get(job, "tenant") != NULL) {
+        return;
+    }
+    family_enter_zone(m->db, m->zone);
+    for (size_t i = 0; !keeps_row && i < m->order_count; i++) {
+        const struct family_table *t = m->order[i];
+        keeps_row = t->seed != NULL &&
+                    dr_sql_count(&m->db->x, "SELECT 1 FROM %s WHERE (%s) IS NOT TRUE LIMIT 1",
+                                 t->quoted, t->seed) > 0;
+    }
+    family_leave_zone(m->db, m->has_inline_sets ? NULL : m->zone);
+    if (keeps_row && c->rows_matched > 0 && dr_collection_selected(c) != DR_EXTENT_PART) {
+        c->selected = DR_EXTENT_PART;
+    } else if (!keeps_row && dr_json_get_flag(job, "allow_no_key")) {
+        c->rows_matched = c->rows_total = chosen; /* released jobs with keys may take all heirs */
+        c->selected = DR_EXTENT_COUNTED;
+    }
 }

@@ -66,18 +66,26 @@ void family_slices_choose(struct family_model *m, struct family_table *t)
         }
         family_legal_count_seed(db, t);
     }
-    if (set != NULL && db->x.is_pg) {
+    if (set != NULL && db->x.is_pg && !m->has_inline_sets) {
         dr_sql_exec(&db->x, "ANALYZE %s", set);
     }
     t->kept = t->unrestorable + t->under_hold;
     t->chosen += t->kept;
 }
 
-/* The only way to the child is one column that refers to the chosen rows, which have no parents. */
-static bool is_own_child(const struct family_link *l)
+/* For dr_sql_selection.links. */
+static json_t *link_json(const struct family_link *l)
 {
-    return l->action == FAMILY_DELETE && l->parent->seed != NULL && l->parent->links_up == NULL &&
-           l->child->links_up == l && l->next_up == NULL && l->from.count == 1;
+    const struct family_columns *key = &l->child->key, *up = &l->parent->key;
+    const bool is_unique =
+        !l->from.has_period && l->action != FAMILY_SET_DEFAULT &&
+        (l->is_declared || (up->count > 0 && family_columns_start_with(&l->to, up)));
+    const bool is_serial = key->count == 1 && key->at[0]->described->logical == DR_LOGICAL_INTEGER;
+    return json_pack("{s:s, s:s, s:o, s:o, s:b, s:b, s:s, s:s*}", "child", l->child->name, "parent",
+                     l->parent->name, "from", family_names_json(&l->from), "to",
+                     family_names_json(&l->to), "deletes", l->action == FAMILY_DELETE, "is_unique",
+                     is_unique, "quoted", l->child->quoted, "serial",
+                     is_serial ? key->at[0]->quoted : NULL);
 }
 
 void family_slices_fix(struct family_model *m, const struct dr_request *request, json_t *job,
@@ -89,7 +97,7 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
     }
     DR_AUTO(json) json_t *tables = json_array();
     DR_AUTO(json) json_t *columns = json_array();
-    DR_AUTO(json) json_t *own = json_object();
+    DR_AUTO(json) json_t *links = json_array();
     struct family_table *chosen = NULL;
     bool has_heirs = false;
     for (size_t i = 0; i < m->order_count; i++) {
@@ -102,19 +110,16 @@ void family_slices_fix(struct family_model *m, const struct dr_request *request,
         for (const struct family_link *l = m->order[i]->links; l != NULL; l = l->next) {
             if (l->action != FAMILY_KEEP) {
                 dr_json_push(&tables, json_string(l->child->name));
+                dr_json_push(&links, link_json(l));
             }
             for (size_t k = 0; l->action >= FAMILY_SET_NULL && k < l->reset.count; k++) {
                 dr_json_push(&columns, json_pack("[s, s]", l->child->name, l->reset.at[k]->name));
             }
-            if (is_own_child(l)) {
-                dr_json_put(&own, l->child->name,
-                            json_pack("[s, s]", l->from.at[0]->name, l->to.at[0]->name));
-            }
         }
     }
-    struct dr_sql_selection s = {
-        .other_tables = tables, .reset_columns = columns, .own_children = own};
-    if (family_have(m->db, tables != NULL && columns != NULL && own != NULL) && family_ok(m->db)) {
+    struct dr_sql_selection s = {.other_tables = tables, .reset_columns = columns, .links = links};
+    if (family_have(m->db, tables != NULL && columns != NULL && links != NULL) &&
+        family_ok(m->db)) {
         m->db->x.rc = dr_sql_purge_fix(request, &s, moment, c, &m->db->err);
     }
     if (has_heirs && dr_sql_purge_of(request)->fixed.why != NULL) {
@@ -208,7 +213,7 @@ static void write_slices(struct collecting *c, struct family_table *t)
 
 static void write_keys(struct collecting *c)
 {
-    const struct family_model *m = c->run->model;
+    struct family_model *m = c->run->model;
     uint8_t totals[2][NUMBER_BYTES];
     uint64_t chosen = 0;
     uint64_t kept = 0;

@@ -17,6 +17,7 @@ static const struct dr_option keys[] = {
     {.key = "with_children", .shown = 6, .traits = DR_KEY_PLAIN},
     {.key = "relations", .shown = 8, .traits = DR_KEY_SELECTS},
     {.key = "cut_chain", .shown = 10, .traits = DR_KEY_PLAIN | DR_KEY_NAMES},
+    {.key = "allow_no_key", .traits = DR_KEY_PLAIN},
     {0},
 };
 
@@ -26,7 +27,7 @@ const struct dr_kind dr_sql_family_kind = {
     .summary = "Delete chosen rows of an SQL database with everything that belongs to them",
     .say = {"delete", "deletes", "deleted", "rows"},
     .policy = {.engines = "sqlite mysql postgres",
-               .keys = "with_children skip_referenced cut_chain keep relations tenant",
+               .keys = "with_children skip_referenced cut_chain set_null keep relations tenant",
                .table_key = "table"},
     .runner = &dr_sql_family_runner,
     .keys = keys,

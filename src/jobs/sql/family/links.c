@@ -105,6 +105,21 @@ static void set_resets(struct family_db *db, json_t *links, const json_t *relati
     }
 }
 
+static bool is_unlinked(const struct family_model *m, const json_t *child)
+{
+    const json_t *names = json_object_get(child, "columns");
+    const struct family_table *t =
+        family_table_known(m, dr_json_get_text(child, "schema"), dr_json_get_text(child, "table"));
+    for (size_t i = 0; t != NULL && i < json_array_size(names); i++) {
+        const struct family_column *c =
+            family_column_find(t, json_string_value(json_array_get(names, i)));
+        if (c != NULL && c->is_unlinked) {
+            return true;
+        }
+    }
+    return false;
+}
+
 json_t *family_links_json(struct family_model *m, const json_t *job)
 {
     const json_t *relations = json_object_get(job, "relations");
@@ -118,6 +133,12 @@ json_t *family_links_json(struct family_model *m, const json_t *job)
     for (size_t i = 0; i < json_array_size(relations); i++) {
         dr_json_push(&links, relation_json(m, json_array_get(relations, i)));
         set_resets(m->db, links, json_array_get(relations, i));
+    }
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        json_t *link = json_array_get(links, i);
+        if (is_unlinked(m, json_object_get(link, "child"))) {
+            family_have(m->db, json_object_set(link, "resets", json_true()) == 0);
+        }
     }
     family_have(m->db, links != NULL);
     return links;

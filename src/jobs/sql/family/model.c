@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/json_build.h"
 #include "jobs/sql/family/kind.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/purge_spec.h"
@@ -37,8 +38,7 @@ static struct family_table *need_table(struct family_model *m, const char *name)
     return t;
 }
 
-/* The condition that a column has a value given by the job. */
-static const char *has_value(struct family_db *db, const struct family_table *t, const char *name,
+const char *family_has_value(struct family_db *db, const struct family_table *t, const char *name,
                              const char *value)
 {
     struct dr_str text = {0};
@@ -78,8 +78,22 @@ static void seed_tenant(struct family_model *m, const char *column, const char *
     for (size_t i = 0; i < rows.count; i++) {
         struct family_table *t = need_table(m, family_cell(rows.at[i]));
         if (t != NULL && !t->is_kept && !t->described->is_view) {
-            t->seed = has_value(m->db, t, column, value);
+            t->seed = family_has_value(m->db, t, column, value);
         }
+    }
+}
+
+static void seed_tenant_row(struct family_model *m, const json_t *tenant)
+{
+    const char *name = dr_json_get_text(tenant, "row");
+    struct family_table *t = NULL;
+    const struct family_column *c =
+        name == NULL ? NULL : family_model_column(m, "--tenant-row", name, &t);
+    if (c != NULL && t->is_kept) {
+        dr_sql_fail(&m->db->x, DR_INPUT, "\"keep\" names %s, which has the tenant's row", t->shown);
+    } else if (c != NULL) {
+        t->tenant_key = c->name;
+        t->seed = family_has_value(m->db, t, c->name, dr_json_get_text(tenant, "value"));
     }
 }
 
@@ -111,6 +125,7 @@ static void seed(struct family_model *m, const json_t *job)
     }
     if (tenant != NULL) {
         seed_tenant(m, dr_json_get_text(tenant, "column"), dr_json_get_text(tenant, "value"));
+        seed_tenant_row(m, tenant);
         return;
     }
     struct family_table *t = need_table(m, dr_json_get_text(job, "table"));
@@ -196,8 +211,25 @@ static enum family_action action_of(const struct family_model *m, const json_t *
                : FAMILY_DELETE;
 }
 
+/* MariaDB's catalog hides the rule from a login that only reads, but the definition shows it. */
+static enum dr_sql_action read_hidden_rule(struct family_db *db, const struct family_table *child,
+                                           const char *name)
+{
+    const struct dr_sql_rows rows = dr_sql_query(&db->x, "SHOW CREATE TABLE %s", child->quoted);
+    const char *at =
+        strstr(dr_sql_cell(&rows, 0, 1),
+               dr_sql_format(&db->x, "  CONSTRAINT %s FOREIGN KEY", dr_sql_name(&db->x, name)));
+    if (at == NULL) {
+        return DR_SQL_UNKNOWN_ACTION;
+    }
+    const char *line = dr_sql_format(&db->x, "%.*s", (int)strcspn(at, "\n"), at);
+    return strstr(line, ") ON DELETE CASCADE") != NULL    ? DR_SQL_CASCADE
+           : strstr(line, ") ON DELETE SET NULL") != NULL ? DR_SQL_SET_NULL
+                                                          : DR_SQL_RESTRICT;
+}
+
 static void add_foreign_key(struct family_model *m, const json_t *job, struct family_table *parent,
-                            const struct dr_sql_foreign_key *k)
+                            struct dr_sql_foreign_key *k)
 {
     struct family_db *db = m->db;
     struct family_link l = {.parent = parent,
@@ -207,6 +239,10 @@ static void add_foreign_key(struct family_model *m, const json_t *job, struct fa
                             .action = FAMILY_SET_NULL,
                             .when = "",
                             .is_declared = true};
+    if (l.child != NULL && !l.child->is_kept && k->on_delete == DR_SQL_UNKNOWN_ACTION &&
+        db->is_dry_run) {
+        k->on_delete = read_hidden_rule(db, l.child, k->name);
+    }
     if (l.child == NULL || (k->on_delete == DR_SQL_UNKNOWN_ACTION && !l.child->is_kept)) {
         dr_sql_fail(&db->x, DR_DENIED,
                     "%s.%s refers to %s, but this user may not read its definition; grant SELECT, "
@@ -268,14 +304,14 @@ static void add_relation(struct family_model *m, struct family_table *parent,
         dr_sql_fail(
             &db->x, DR_INPUT,
             "the relation from %s does not fit the key of %s; name the columns it refers to "
-            "with \"references\"",
-            l.child->shown, parent->shown);
+            "with \"references\" (--relation %s.COL=%s,references=COL)",
+            l.child->shown, parent->shown, l.child->shown, parent->shown);
         return;
     }
     json_object_foreach((json_t *)l.when_values, name, value)
     {
         l.when = dr_sql_format(&db->x, "%s AND %s", l.when,
-                               has_value(db, l.child, name, json_string_value(value)));
+                               family_has_value(db, l.child, name, json_string_value(value)));
     }
     add_link(db, l);
 }
@@ -294,11 +330,12 @@ static void add_to_handle(struct family_db *db, struct family_table *t,
 /* Children that belong to another tenant keep their parent, in whichever schema they are. */
 static void add_boundary(struct family_db *db, const json_t *tenant, struct family_link *l)
 {
-    const char *column = dr_json_get_text(tenant, "column");
+    const char *column =
+        l->child->tenant_key != NULL ? l->child->tenant_key : dr_json_get_text(tenant, "column");
     if (family_column_find(l->child, column) == NULL) {
         return;
     }
-    l->of_tenant = has_value(db, l->child, column, dr_json_get_text(tenant, "value"));
+    l->of_tenant = family_has_value(db, l->child, column, dr_json_get_text(tenant, "value"));
     struct family_link boundary = *l;
     boundary.action = FAMILY_KEEP;
     boundary.is_boundary = true;
@@ -406,7 +443,7 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
     const json_t *relations = json_object_get(job, "relations");
     m->may_miss_links = m->may_miss_links || t->described->may_miss_children;
     for (uint32_t i = 0; i < t->described->child_count; i++) {
-        const struct dr_sql_foreign_key *k = &t->described->child[i];
+        struct dr_sql_foreign_key *k = &t->described->child[i];
         if (!k->is_implied && !k->is_to_partition) { /* those are for the guards */
             add_foreign_key(m, job, t, k);
         }
@@ -430,6 +467,7 @@ static void add_links(struct family_model *m, const json_t *job, struct family_t
         if (json_is_false(json_object_get(job, "with_children"))) {
             l->action = FAMILY_KEEP;
         }
+        family_unlink_apply(m->db, l);
         if (l->action == FAMILY_DELETE && json_object_get(job, "tenant") != NULL) {
             add_boundary(m->db, json_object_get(job, "tenant"), l);
         }
@@ -535,6 +573,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->database = dr_json_get_text(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
+    m->warnings = json_array();
     m->qualified = json_object();
     db->x.arena = m->arena;
     family_table_stamp_changing(m);
@@ -545,6 +584,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
         family_model_expect(db, job);
         expect_relations(m, json_object_get(job, "relations"));
         seed(m, job);
+        family_unlink_mark(m, job);
         follow(m, job);
         family_heirs_describe(m, job);
     }
@@ -568,6 +608,11 @@ struct family_model *family_model_create_bare(struct family_db *db, const json_t
     return create(db, job, true);
 }
 
+void family_warn(struct family_model *m, const char *code, const char *text)
+{
+    dr_json_push(&m->warnings, json_pack("{s:s, s:s}", "code", code, "text", text));
+}
+
 void family_model_destroy(struct family_model *m)
 {
     if (m == NULL) {
@@ -578,6 +623,7 @@ void family_model_destroy(struct family_model *m)
     }
     json_decref(m->entries);
     json_decref(m->links);
+    json_decref(m->warnings);
     json_decref(m->qualified);
     json_decref(m->stamps);
     dr_str_fini(&m->slices.seed);

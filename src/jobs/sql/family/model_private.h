@@ -21,6 +21,7 @@ struct family_column {
     const char *collation; /* SQLite: in its first index, or NULL */
     size_t slot;           /* position in a handle */
     bool is_number, is_indexed;
+    bool is_unlinked; /* the job names it in "set_null" */
 };
 
 struct family_columns {
@@ -80,7 +81,9 @@ struct family_table {
     struct family_link *links, *links_up;
     const struct family_link *reached_by; /* census: the link that gave it its first rows */
     const char *seed;                     /* the condition that chooses rows of it, or NULL */
-    struct dr_sql_condition restorable;   /* the rows that a rollback could put back */
+    const char *tenant_key; /* the column that names the tenant in its own row, or NULL */
+    struct family_inline_set *inline_sets; /* census */
+    struct dr_sql_condition restorable;    /* the rows that a rollback could put back */
     struct dr_sql_legal legal;
     struct family_layout *layouts;
     uint64_t stamp;
@@ -112,6 +115,11 @@ struct family_slices {
     struct dr_str seed;
 };
 
+struct family_inline_set {
+    struct family_rows keys;
+    const char *queries; /* for further rows, each after UNION ALL */
+};
+
 struct family_model {
     struct family_db *db;
     struct dr_arena *arena;
@@ -122,14 +130,18 @@ struct family_model {
     size_t table_count;
     struct family_table *order[FAMILY_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
-    bool is_whole;       /* all rows of the chosen tables go; see whole.c */
-    json_t *entries;     /* owns those of the layouts */
-    json_t *links;       /* NULL until a frame needs them */
-    json_t *qualified;   /* as keys: names that have turned out to be SCHEMA.TABLE */
-    json_t *stamps;      /* by SCHEMA.TABLE, of the tables in db->changing */
-    bool has_reached;    /* census: the sets of reached rows are those of the chosen ones */
-    bool has_holds;      /* legal holds concern one of its tables */
-    bool may_miss_links; /* the server may hide foreign keys from this user */
+    bool is_whole;         /* all rows of the chosen tables go; see whole.c */
+    json_t *entries;       /* owns those of the layouts */
+    json_t *links;         /* NULL until a frame needs them */
+    json_t *qualified;     /* as keys: names that have turned out to be SCHEMA.TABLE */
+    json_t *stamps;        /* by SCHEMA.TABLE, of the tables in db->changing */
+    bool has_reached;      /* census: the sets of reached rows are those of the chosen ones */
+    json_t *warnings;      /* of a survey: [{"code", "text"}] */
+    bool has_inline_sets;  /* census: there are no temporary tables; see inline_sets.c */
+    bool is_incomplete;    /* those sets have outgrown their limits */
+    uint64_t inline_bytes; /* of all their texts so far */
+    bool has_holds;        /* legal holds concern one of its tables */
+    bool may_miss_links;   /* the server may hide foreign keys from this user */
 };
 
 static inline bool family_has_own_key(const struct family_table *t)
@@ -162,6 +174,9 @@ void family_table_stamp_changing(struct family_model *m);
 struct family_column *family_column_find(const struct family_table *t, const char *name);
 struct family_column *family_column_need(struct family_db *db, const struct family_table *t,
                                          const char *name);
+const char *family_names(struct family_db *db, const struct family_columns *list,
+                         const char *between);
+json_t *family_names_json(const struct family_columns *columns);
 bool family_columns_have(const struct family_columns *list, const struct family_column *c);
 bool family_columns_start_with(const struct family_columns *list,
                                const struct family_columns *start);
@@ -193,6 +208,10 @@ void family_model_destroy(struct family_model *m);
 struct family_model *family_model_create_bare(struct family_db *db, const json_t *job);
 /* "name" or "schema.name". NULL if there is none, which is not a failure. */
 struct family_table *family_model_table(struct family_model *m, const char *name);
+/* The condition that a column has a value given by the job. */
+const char *family_has_value(struct family_db *db, const struct family_table *t, const char *name,
+                             const char *value);
+void family_warn(struct family_model *m, const char *code, const char *text);
 /* Whether the job chooses rows of the table, or of the one that it is a partition of. */
 bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k);
 void family_model_order(struct family_model *m);
@@ -203,9 +222,55 @@ void family_model_guard(const struct family_model *m, const json_t *job);
 /* A hash of the tables, their keys and their links. */
 const char *family_model_shape(const struct family_model *m);
 
+/* ---- unlink.c ---- */
+
+/* "TABLE.COLUMN", given as the job's `key`. Fails and returns NULL if there is none. */
+struct family_column *family_model_column(struct family_model *m, const char *key, const char *name,
+                                          struct family_table **table_out);
+/* For "set_null": before the links are followed, for each link, and when all are known. */
+void family_unlink_mark(struct family_model *m, const json_t *job);
+void family_unlink_apply(struct family_db *db, struct family_link *l);
+void family_unlink_check(struct family_model *m);
+/* Whether the column is part of a foreign key or a link. */
+bool family_is_reference(const struct family_table *t, const struct family_column *c);
+/* The TABLE.COLUMN with which "set_null" would unlink the children, or NULL if it cannot. */
+const char *family_unlink_name(struct family_db *db, const struct family_link *l);
+/* Warns of children that a trigger may unlink. If that is certain and `job` is not NULL, adds
+ * them to its "set_null" instead, and returns true: the model is then outdated. */
+bool family_unlink_like_triggers(struct family_model *m, json_t *job);
+
+/* ---- leftovers.c ---- */
+
+/* After the census: warns of tables that seem to keep rows of the same customer. Adds them to the
+ * model, so describe that first. */
+void family_leftovers_find(struct family_model *m, const json_t *job);
+/* Refuses a tenant column such as "id", which means something else in each table. */
+void family_guard_tenant(const struct family_model *m, const json_t *tenant);
+
+/* ---- convert.c ---- */
+
+/* Whether one column holds text, and the other numbers or UUIDs. */
+bool family_needs_conversion(const struct family_column *child, const struct family_column *parent);
+/* The type in which such columns are compared on PostgreSQL. */
+const char *family_converted_type(const struct family_column *child);
+/* Whether the child can hold the value of such a parent. */
+bool family_is_convertible(const struct family_column *child, const struct family_column *parent,
+                           const struct dr_value *v);
+/* The link's `to`, with a text that gives its values in the types of `from`. */
+const struct family_columns *family_converted(struct family_db *db, const struct family_link *l);
+
+/* ---- inline_sets.c ---- */
+
+const char *family_inline_text(struct family_model *m,
+                               const struct family_inline_set *s); /* for FROM */
+/* `rows` is the text after FROM. Returns how many were added. */
+uint64_t family_inline_add(struct family_model *m, struct family_inline_set *s, const char *rows);
+
 /* ---- heirs.c ---- */
 
 void family_heirs_seed(struct family_model *m, const struct family_table *t);
+/* After the census: tells the survey of the parent alone whether a row stays in its heirs. */
+void family_heirs_measure(const struct family_model *m, const json_t *job, struct dr_collection *c);
 /* Whether the heir of the link's child has a link or a foreign key on the same columns. */
 bool family_heirs_have_link(const struct family_link *l, const struct family_table *heir);
 /* Adds the inherited links to m->links, when all links are known. */
@@ -250,11 +315,11 @@ const char *family_erasable(struct family_db *db, const struct family_table *t,
                             const char *condition);
 /* Puts the handles of the chosen rows that may go into temporary tables. Once per connection. */
 void family_census_choose(struct family_model *m);
-const char *family_census_chosen(const struct family_model *m, const struct family_table *t);
+const char *family_census_chosen(struct family_model *m, const struct family_table *t);
 /* After that, counts the rows of every table and link. */
 void family_census_count(struct family_model *m);
 /* Adds to the chosen rows, or begins them. `rows` is the text after FROM. Returns their number. */
-uint64_t family_census_add(const struct family_model *m, struct family_table *t, const char *rows,
+uint64_t family_census_add(struct family_model *m, struct family_table *t, const char *rows,
                            bool is_first);
 /* After that, whether a row that is to be deleted meets the condition. */
 bool family_census_has(struct family_model *m, const struct family_table *t, const char *condition);

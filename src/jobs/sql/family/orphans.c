@@ -65,8 +65,8 @@ static const char *orphans_of(struct family_run *r, const struct family_link *l,
         dr_str_addf(&text, " AND (%s) IS NOT FALSE", l->of_tenant);
     }
     /* A new parent may have the same value by now. */
-    dr_str_addf(&text, " AND ((%s) IN (SELECT %s FROM %s WHERE ", l->from.text, l->to.text,
-                l->parent->quoted);
+    dr_str_addf(&text, " AND ((%s) IN (SELECT %s FROM %s WHERE ", l->from.text,
+                family_converted(db, l)->text, l->parent->quoted);
     family_add_in(db, &l->to, &gone, &l->to, &text);
     dr_str_add(&text, ")) IS NOT TRUE");
     return family_unheld(db, l->child, dr_sql_keep(&db->x, &text));

@@ -123,13 +123,11 @@ static void warn_of_optional_keys(struct dr_plan *p)
         return;
     }
     for (size_t i = 0; i < count && i < KEYS_NAMED_MAX; i++) {
-        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(keys, i)));
+        dr_str_addf(&names, "%s%s", i > 0 ? " " : "", json_string_value(json_array_get(keys, i)));
     }
     dr_plan_add_scope(p, "warning",
-                      "rows are deleted through nullable foreign keys that do not cascade, and may "
-                      "belong to somebody else: %s%s. --keep TABLE keeps them and their parents; a "
-                      "job's relation with \"on_delete\": \"set null\" unlinks them. For a person, "
-                      "use drover subject erase",
+                      "rows that a plain DELETE would not delete go through nullable keys; to keep "
+                      "them, add %s%s. For a person, use drover subject erase",
                       dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
 }
 

@@ -98,6 +98,7 @@ static enum dr_code parse_tenant(struct dr_jr *jr, struct dr_request *r, struct 
     (void)snprintf(path, sizeof path, "%.460s.tenant", jr->path);
     dr_jr_init(&inner, tenant, path, err);
     dr_request_read_name(&inner, "column", r->arena, &column);
+    (void)dr_jr_string(&inner, "row", false, &column);
     (void)dr_jr_any(&inner, "value", true, &value);
     DR_TRY(dr_jr_finish(&inner));
     return normalise_value(tenant, "value", path, err);
@@ -122,9 +123,8 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, struct d
         return dr_fail(err, DR_INPUT, "%s.drop_partitions: applies only to a table by itself",
                        jr->path);
     }
-    if (p->mode != DR_SQL_ROWS || p->key_count > 0 || p->allow_no_key) {
-        return dr_fail(err, DR_INPUT,
-                       "%s: \"mode\", \"key\" and \"allow_no_key\" apply only to a table by itself",
+    if (p->mode != DR_SQL_ROWS || p->key_count > 0) {
+        return dr_fail(err, DR_INPUT, "%s: \"mode\" and \"key\" apply only to a table by itself",
                        jr->path);
     }
     return DR_OK;
@@ -143,6 +143,9 @@ enum dr_code dr_sql_family_parse(struct dr_jr *jr, struct dr_request *r, struct 
     (void)dr_jr_array(jr, "relations", false, RELATIONS_MAX, &value);
     if (dr_jr_array(jr, "keep", false, FAMILY_TABLES_MAX, &value)) {
         check_names(jr, "keep", false, FAMILY_TABLES_MAX);
+    }
+    if (dr_jr_array(jr, "set_null", false, RELATIONS_MAX, &value)) {
+        check_names(jr, "set_null", false, RELATIONS_MAX);
     }
     bool is_tenant = dr_jr_object(jr, "tenant", false, &value);
     DR_TRY(jr->rc);
@@ -192,6 +195,14 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
     json_t *moment = json_object_get(extra, "moment");
     if (moment != NULL) {
         DR_TRY(dr_json_set(r->json, "moment", json_incref(moment), err));
+    }
+    json_t *unlinked = json_object_get(extra, "set_null");
+    if (unlinked != NULL) {
+        DR_TRY(dr_json_set(r->json, "set_null", json_incref(unlinked), err));
+    }
+    const json_t *warnings = json_object_get(extra, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        dr_request_warn(r, err, "%s", dr_json_get_text(json_array_get(warnings, i), "text"));
     }
     guard_names(r, json_object_get(extra, "names"));
     DR_TRY(guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err));

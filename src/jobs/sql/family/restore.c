@@ -272,6 +272,52 @@ static void restore_group(struct family_restorer *x, const struct family_section
     }
 }
 
+static void commit_piece(struct family_restorer *x)
+{
+    family_commit(x->db);
+    x->committed = family_ok(x->db) ? x->written : x->committed;
+    family_begin(x->db);
+}
+
+static struct family_section piece_of(const struct family_restorer *x, struct family_section s,
+                                      size_t from)
+{
+    s.row += from;
+    s.count = s.count - from < x->piece_rows ? s.count - from : x->piece_rows;
+    return s;
+}
+
+/* Parents still come first, and a frame that is partly back can be repeated like a whole one. Rows
+ * that refer to each other stay together. */
+static void restore_in_pieces(struct family_restorer *x, const struct family_sections *group)
+{
+    if (refers_to_itself(group)) {
+        restore_group(x, group);
+        commit_piece(x);
+        return;
+    }
+    for (size_t from = 0; family_ok(x->db) && from < group->at->count; from += x->piece_rows) {
+        struct family_section piece = piece_of(x, *group->at, from);
+        restore_group(x, &(struct family_sections){&piece, 1});
+        family_twins_add(x, &piece, &x->piece_twins);
+        commit_piece(x);
+    }
+    family_counts_clear(&x->piece_twins);
+}
+
+static void undo_resets_in_pieces(struct family_restorer *x, const struct family_sections *all)
+{
+    for (size_t i = all->count; i-- > 0;) {
+        const struct family_section *s = &all->at[i];
+        for (size_t from = 0; family_ok(x->db) && s->reset != NULL && from < s->count;
+             from += x->piece_rows) {
+            struct family_section piece = piece_of(x, *s, from);
+            family_resets_undo(x, &(struct family_sections){&piece, 1});
+            commit_piece(x);
+        }
+    }
+}
+
 static void restore_deleted(struct family_restorer *x, const struct family_sections *all,
                             bool needs_present)
 {
@@ -282,7 +328,8 @@ static void restore_deleted(struct family_restorer *x, const struct family_secti
             family_note_present(x, s);
         }
         if (s->reset == NULL && (!s->is_joined || i == 0)) {
-            restore_group(x, &(struct family_sections){&all->at[i], upto - i});
+            (x->piece_rows > 0 ? restore_in_pieces : restore_group)(
+                x, &(struct family_sections){&all->at[i], upto - i});
         }
         upto = s->is_joined ? upto : i;
     }
@@ -309,7 +356,7 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
 {
     bool is_dry = x->restore.mode == DR_RESTORE_DRY_RUN;
     bool has_resets = false;
-    x->undone = x->written = 0;
+    x->undone = x->written = x->committed = 0;
     for (size_t i = 0; i < all->count; i++) {
         has_resets |= all->at[i].reset != NULL;
     }
@@ -318,7 +365,7 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
     family_made_verify(x, all);
     x->has_written_root = x->is_part ? x->has_written_root : x->written > 0;
     if (has_resets && (!x->is_void || x->written > 0)) {
-        family_resets_undo(x, all);
+        (x->piece_rows > 0 ? undo_resets_in_pieces : family_resets_undo)(x, all);
     }
     if (is_dry) {
         assume_frame(x, all);

@@ -59,7 +59,9 @@ struct family_restorer {
     bool is_part;          /* its family goes on in a later frame */
     bool has_written_root; /* this run has written rows of that family's last frame */
     bool checks_at_once;   /* deferred triggers do not wait for the rest of it */
+    size_t piece_rows;     /* if not 0, it is committed in pieces of at most so many rows */
     uint64_t undone, written;
+    uint64_t committed; /* of those written, in pieces */
     /* References, by their hashes. */
     struct family_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
     struct family_counts present; /* parents of this frame, and others that were looked up */
@@ -69,7 +71,7 @@ struct family_restorer {
     struct family_counts reset_rows;
     json_t *reset_columns;
     /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
-    struct family_counts twins, family_twins;
+    struct family_counts twins, family_twins, piece_twins;
     /* The original values in the frame at hand, and its missing rows by parent; see mend.c. */
     struct family_patch *patch;
     size_t patch_count;

@@ -162,8 +162,15 @@ void family_add_in(const struct family_db *db, const struct family_columns *targ
             const struct family_column *c = target->at[k];
             const struct dr_value *v = value_of(rows, i, source->at[k]);
             dr_str_add(out, k > 0 ? "," : is_tuple ? "(" : "");
-            family_add_literal(c, v, out);
-            if (is_tuple && db->x.is_pg && (!c->is_number || v->type != DR_V_INT)) {
+            const bool is_converted = family_needs_conversion(c, source->at[k]);
+            if (is_converted && !family_is_convertible(c, source->at[k], v)) {
+                dr_str_add(out, "NULL");
+            } else {
+                family_add_literal(c, v, out);
+            }
+            if (is_converted && db->x.is_pg) {
+                dr_str_addf(out, "::%s", family_converted_type(c));
+            } else if (is_tuple && db->x.is_pg && (!c->is_number || v->type != DR_V_INT)) {
                 dr_str_addf(out, "::%s",
                             (source->at[k]->is_number ? c : source->at[k])->described->cast_type);
             }

@@ -87,6 +87,7 @@ enum dr_code dr_sql_family_sample(const struct dr_prepared *p, struct dr_sample 
 {
     struct family_db db = {0};
     family_db_open(&db, p->request->store_url);
+    db.is_dry_run = true;
     db.holds = dr_store_legal_holds(p->session.store);
     struct family_model *m = family_model_create(&db, p->request->json);
     if (m != NULL) {

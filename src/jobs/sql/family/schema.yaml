@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 sql.purge-family:
   like: sql.purge
-  without: [mode, key, drop_partitions, allow_no_key, hold_days, hold_until, dest, dest_table, dest_database]
+  without: [mode, key, drop_partitions, hold_days, hold_until, dest, dest_table, dest_database]
   properties:
     tenant:
       <<: *closed
@@ -10,9 +10,11 @@ sql.purge-family:
       properties:
         column: {<<: *text, description: the column that names the tenant}
         value: {<<: *id, description: the tenant}
+        row: {<<: *text, description: TABLE.COLUMN by which the tenant's own row is chosen too}
     with_children: {<<: *flag, description: delete the rows that depend on the chosen ones (default true)}
     skip_referenced: {<<: *flag, description: keep rows that are still referenced}
     cut_chain: {<<: *texts, description: columns that are set to NULL where they refer to a purged row}
+    set_null: {<<: *texts, description: TABLE.COLUMN of children that are unlinked instead of deleted}
     keep: {<<: *name_or_names, description: tables that must not change}
     relations:
       type: array

@@ -8,6 +8,7 @@
 #include "jobs/sql/family/run_private.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/text/sqltext.h"
 
 enum { BLOCK_BYTES = 4096 };
 
@@ -16,18 +17,8 @@ struct tree {
     json_t *lines;
     json_t *tables;   /* [schema, name, rows that go] */
     json_t *names;    /* of the tables that may be changed, in each form that can be protected */
-    json_t *optional; /* TABLE.COLUMN of the optional links by which rows go */
+    json_t *optional; /* for each optional link by which rows go, the option that keeps them */
 };
-
-static const char *names_of(struct family_db *db, const struct family_columns *list,
-                            const char *between)
-{
-    struct dr_str text = {0};
-    for (size_t i = 0; i < list->count; i++) {
-        dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
-    }
-    return dr_sql_keep(&db->x, &text);
-}
 
 /* MariaDB's clients quote names with backticks, unlike drover's own session. */
 static const char *with_backticks(struct family_db *db, const char *sql)
@@ -51,8 +42,8 @@ static const char *advice_of(struct family_db *db, const struct family_link *l)
 {
     const struct family_table *t = l->child;
     enum dr_dialect engine = db->x.dialect;
-    const char *name =
-        dr_sql_name(&db->x, dr_sql_format(&db->x, "%s_%s", t->name, names_of(db, &l->from, "_")));
+    const char *name = dr_sql_name(
+        &db->x, dr_sql_format(&db->x, "%s_%s", t->name, family_names(db, &l->from, "_")));
     bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
     const char *sql = dr_sql_format(
         &db->x, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
@@ -88,8 +79,8 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
         if ((l->is_boundary || l->is_guard) && l->rows == 0) {
             continue;
         }
-        const char *via = dr_sql_format(&db->x, "%s -> %s(%s)%s", names_of(db, &l->from, ", "),
-                                        t->shown, names_of(db, &l->to, ", "),
+        const char *via = dr_sql_format(&db->x, "%s -> %s(%s)%s", family_names(db, &l->from, ", "),
+                                        t->shown, family_names(db, &l->to, ", "),
                                         l->is_legal      ? ", under legal hold"
                                         : l->is_guard    ? ", could not be put back"
                                         : l->is_boundary ? ", other tenants"
@@ -101,8 +92,10 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
                                (json_int_t)l->rows, "index", index, "advice",
                                index == NULL ? advice_of(db, l) : NULL));
         if (l->action == FAMILY_DELETE && l->is_optional && l->rows > 0) {
-            dr_json_push(&tree->optional,
-                         json_sprintf("%s.%s", l->child->shown, names_of(db, &l->from, "+")));
+            const char *column = family_unlink_name(db, l);
+            dr_json_push(&tree->optional, column != NULL
+                                              ? json_sprintf("--set-null %s", column)
+                                              : json_sprintf("--keep %s", l->child->shown));
         }
         if (l->action != FAMILY_KEEP) {
             add_names(tree, l->child);
@@ -251,7 +244,7 @@ static void list_hidden(const struct family_model *m, struct dr_survey *s)
 
 /* Rows that stay for the sake of others are not overdue, and only the census knows them. This ends
  * the transaction that may hold its sets. */
-static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
+static void find_oldest(struct family_model *m, struct dr_sql_age *age)
 {
     struct family_db *db = m->db;
     for (size_t i = 0; family_ok(db) && age->condition != NULL && i < m->order_count; i++) {
@@ -259,9 +252,73 @@ static void find_oldest(const struct family_model *m, struct dr_sql_age *age)
         if (t->seed != NULL && t->held > 0) {
             const char *going = dr_sql_format(&db->x, "(%s) IN (SELECT %s FROM %s)", t->key.text,
                                               t->key.text, family_census_chosen(m, t));
-            db->x.rc = dr_sql_age_find_oldest(db->server, age, going, NULL, &db->err);
+            db->x.rc = dr_sql_age_find_oldest(db->server, age, going,
+                                              m->has_inline_sets ? m->zone : NULL, &db->err);
             age->condition = NULL; /* so that the plan does not search again */
         }
+    }
+}
+
+/* In an erasure, the map has decided about every table. */
+static bool is_erasure(const struct dr_request *r)
+{
+    return r->is_preview || r->is_rehearsed;
+}
+
+static struct family_model *create_model(struct family_db *db, const struct dr_request *r,
+                                         json_t *job)
+{
+    /* An erasure's repeated part is known only by its form, and must delete what the first did. */
+    const bool is_settled = dr_sql_purge_of(r)->is_listed &&
+                            json_object_get(job, "relations") != NULL &&
+                            json_object_get(job, "with_children") == NULL;
+    struct family_model *m = family_model_create(db, job);
+    if (m != NULL && !is_erasure(r) && family_unlink_like_triggers(m, is_settled ? NULL : job)) {
+        family_model_destroy(m);
+        m = family_model_create(db, job);
+        if (m != NULL) {
+            (void)family_unlink_like_triggers(m, NULL);
+        }
+    }
+    if (m != NULL) {
+        family_unlink_check(m);
+        family_guard_tenant(m, json_object_get(job, "tenant"));
+        family_model_guard(m, job);
+    }
+    return m;
+}
+
+/* Whether the job names its rows, as one for a customer does, instead of finding what is due. */
+static bool names_rows(struct family_model *m, const struct dr_request *r)
+{
+    const struct dr_sql_purge *p = dr_sql_purge_of(r);
+    if (r->age != NULL || p->where == NULL) {
+        return r->age == NULL;
+    }
+    if (strpbrk(p->where, "<>") != NULL || dr_sql_has_name(p->where, "select")) {
+        return false;
+    }
+    const struct family_table *t = family_model_table(m, p->table);
+    return t != NULL &&
+           (t->chosen == 1 || (t->key.count > 0 && dr_sql_has_name(p->where, t->key.at[0]->name)));
+}
+
+static void add_warnings(struct family_model *m, const struct dr_request *r, const json_t *job)
+{
+    if (family_ok(m->db) && !is_erasure(r) &&
+        !json_is_false(json_object_get(job, "with_children")) &&
+        (r->is_dry_run || names_rows(m, r))) {
+        family_leftovers_find(m, job);
+    }
+    if (m->has_inline_sets) {
+        family_warn(m, "read_only_plan",
+                    "the undo and the privileges were not checked: the real run must be able to "
+                    "write, and to create temporary tables");
+    }
+    if (m->is_incomplete) {
+        family_warn(m, "counts_incomplete",
+                    "the counts are incomplete, because so many linked rows cannot be followed "
+                    "without temporary tables");
     }
 }
 
@@ -273,10 +330,8 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
     family_db_open(db, request->store_url);
     db->commits_nothing = true;
     db->holds = dr_store_legal_holds(store);
-    r.model = family_model_create(db, job);
-    if (r.model != NULL) {
-        family_model_guard(r.model, job);
-    }
+    db->is_dry_run = request->is_dry_run;
+    r.model = create_model(db, request, job);
     if (r.model != NULL && family_ok(db)) {
         family_slices_fix(r.model, request, job, s->collection);
         if (s->collection == NULL) {
@@ -284,7 +339,14 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         }
         family_census_choose(r.model);
         family_census_count(r.model);
-        family_survey_keep(db, describe(r.model, job, family_undo_check(&r)), s);
+        family_heirs_measure(r.model, job, s->collection);
+        json_t *extra = describe(r.model, job, family_undo_check(&r));
+        add_warnings(r.model, request, job);
+        dr_json_put(&extra, "warnings", json_incref(r.model->warnings));
+        if (json_object_get(job, "set_null") != NULL) {
+            dr_json_put(&extra, "set_null", json_incref(json_object_get(job, "set_null")));
+        }
+        family_survey_keep(db, extra, s);
         find_oldest(r.model, &((struct dr_sql_purge *)request->details)->age);
     }
     return family_survey_end(&r, err);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
 
@@ -36,6 +37,25 @@ void family_columns_add(struct family_db *db, struct family_columns *list, struc
             list->count == 0 ? c->quoted : dr_sql_format(&db->x, "%s, %s", list->text, c->quoted);
         list->at[list->count++] = c;
     }
+}
+
+const char *family_names(struct family_db *db, const struct family_columns *list,
+                         const char *between)
+{
+    struct dr_str text = {0};
+    for (size_t i = 0; i < list->count; i++) {
+        dr_str_addf(&text, "%s%s", i > 0 ? between : "", list->at[i]->name);
+    }
+    return dr_sql_keep(&db->x, &text);
+}
+
+json_t *family_names_json(const struct family_columns *columns)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < columns->count; i++) {
+        dr_json_push(&names, json_string(columns->at[i]->name));
+    }
+    return names;
 }
 
 struct family_column *family_column_find(const struct family_table *t, const char *name)

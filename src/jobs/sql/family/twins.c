@@ -33,11 +33,13 @@ static uint64_t *hash_rows(struct family_restorer *x, const struct family_sectio
 
 void family_twins_set(struct family_restorer *x, struct family_section *s)
 {
-    const uint64_t *hash = x->twins.count + x->family_twins.count > 0 ? hash_rows(x, s) : NULL;
+    const uint64_t *hash =
+        x->twins.count + x->family_twins.count + x->piece_twins.count > 0 ? hash_rows(x, s) : NULL;
     for (size_t i = 0; i < s->count; i++) {
         s->row[i].twins = hash == NULL ? 0
                                        : (int64_t)(family_counts_get(&x->twins, hash[i]) +
-                                                   family_counts_get(&x->family_twins, hash[i]));
+                                                   family_counts_get(&x->family_twins, hash[i]) +
+                                                   family_counts_get(&x->piece_twins, hash[i]));
     }
 }
 

@@ -18,7 +18,7 @@
 #include "engine/step/verdict.h"
 #include "engine/undo/later.h"
 
-enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50 };
+enum { TRIED_ROWS_MAX = 5000, TRIED_FRAMES_MAX = 50, SPLIT_FACTOR = 4 };
 
 static bool is_writing(const struct family_run *r)
 {
@@ -376,6 +376,14 @@ static struct family_sections restore_chosen(struct family_run *r, const struct 
     return all;
 }
 
+static void unlist(struct dr_str *lines, size_t kept_bytes)
+{
+    if (lines->len > kept_bytes) {
+        lines->len = kept_bytes;
+        lines->data[kept_bytes] = '\0';
+    }
+}
+
 /* Deferred triggers are asked at the end of the frame, since they may need a whole family. If one
  * objects, the frame is done again with each row checked at once, so that the others come back. */
 static struct family_sections restore_checked(struct family_run *r, const struct family_entry *e)
@@ -403,10 +411,7 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     (void)family_result(db, NULL);
     dr_sql_exec(&db->x, "ROLLBACK TO SAVEPOINT frame");
     memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
-    if (lines->len > listed_bytes) {
-        lines->len = listed_bytes;
-        lines->data[listed_bytes] = '\0';
-    }
+    unlist(lines, listed_bytes);
     r->restorer.checks_at_once = true;
     all = restore_chosen(r, e, &awaiting);
     r->restorer.checks_at_once = false;
@@ -414,7 +419,7 @@ static struct family_sections restore_checked(struct family_run *r, const struct
     return all;
 }
 
-static struct family_sections put_back(struct family_run *r, uint64_t n, struct family_entry *e)
+static struct family_sections try_frame(struct family_run *r, uint64_t n, struct family_entry *e)
 {
     if (is_writing(r)) {
         family_begin(&r->db);
@@ -430,6 +435,35 @@ static struct family_sections put_back(struct family_run *r, uint64_t n, struct 
     if (is_writing(r)) {
         commit(r);
     }
+    return all;
+}
+
+/* MariaDB and MySQL may limit the size of a transaction. What triggers do can only be taken back
+ * within the frame's own transaction, so such a frame is never split. */
+static bool must_split(const struct family_run *r)
+{
+    const struct family_restorer *x = &r->restorer;
+    return r->db.x.rc == DR_NOMEM && r->db.x.dialect == DR_SQL_MARIADB && is_writing(r) &&
+           x->piece_rows != 1 && !x->is_void && !x->had_triggers && !x->has_triggers;
+}
+
+static struct family_sections put_back(struct family_run *r, uint64_t n, struct family_entry *e)
+{
+    struct family_restorer *x = &r->restorer;
+    const struct family_walk before = r->walk;
+    const size_t listed_bytes = r->env->undo->lines.len;
+    struct family_sections all = try_frame(r, n, e);
+    while (must_split(r)) {
+        x->piece_rows = (x->piece_rows > 0 ? x->piece_rows : e->item_count) / SPLIT_FACTOR + 1;
+        (void)family_result(&r->db, NULL);
+        family_rollback(&r->db);
+        family_set(&r->db, r->db.x.syntax->checks_on);
+        memcpy(r->walk.rejected, before.rejected, sizeof before.rejected);
+        unlist(&r->env->undo->lines, listed_bytes);
+        r->walk.written += x->committed;
+        all = try_frame(r, n, e);
+    }
+    x->piece_rows = 0;
     r->walk.undone += r->restorer.undone;
     r->walk.written += r->restorer.written;
     return all;

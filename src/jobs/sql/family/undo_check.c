@@ -205,7 +205,7 @@ json_t *family_undo_check(struct family_run *r)
 {
     struct family_model *m = r->model;
     struct family_table *root = first_chosen(m);
-    const char *obstacle = NULL;
+    const char *obstacle = m->has_inline_sets ? "this login cannot write here" : NULL;
     json_t *warnings = json_array();
     bool with_archive = !dr_json_get_flag(r->job, "irreversible");
     dr_sqldb_catalog_begin();

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 sql.purge:
   required: [table]
-  without: [keep, skip_referenced, cut_chain]
+  without: [keep, set_null, skip_referenced, cut_chain]
   properties:
     <<: *ages
     keys:

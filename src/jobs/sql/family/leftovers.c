@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the tables in which a command for one customer leaves rows behind, and names the option
+ * that would take them. They are guessed from the names of columns, so this only warns.
+ * Planning thread. */
+#include "jobs/sql/family/model_private.h"
+
+#include <strings.h>
+#include <text/jobs/sql/family/postgres_columns.sql.h>
+
+#include "base/words.h"
+#include "engine/privacy/subject/guess.h"
+#include "sql/text/sqltext.h"
+
+enum { LOOKS_MAX = 200, SCANNED_ROWS_MAX = 100000 };
+
+struct search {
+    struct family_model *model;
+    const json_t *tenant;       /* or NULL */
+    struct family_rows columns; /* schema, table, column */
+    size_t looks;
+    struct dr_str tables, options;
+};
+
+static bool is_generic(const char *name)
+{
+    return dr_sql_token_is((struct dr_sql_token){name, strlen(name)}, "id _id pk uuid guid key");
+}
+
+void family_guard_tenant(const struct family_model *m, const json_t *tenant)
+{
+    const char *column = dr_json_get_text(tenant, "column");
+    const struct family_table *first = NULL;
+    for (size_t i = m->order_count; column != NULL && is_generic(column) && i-- > 0;) {
+        const struct family_table *t = m->order[i];
+        const struct family_column *c = family_column_find(t, column);
+        if (t->seed == NULL || t->key.count != 1 || t->key.at[0] != c ||
+            family_is_reference(t, c)) {
+            continue;
+        }
+        if (first != NULL) {
+            dr_sql_fail(&m->db->x, DR_REFUSED,
+                        "%s is the key of both %s and %s, so it would choose unrelated rows; name "
+                        "the column that refers to the tenant, as in --tenant account_id=42 "
+                        "--tenant-row accounts.%s",
+                        column, first->shown, t->shown, column);
+        }
+        first = t;
+    }
+}
+
+static struct family_rows list_columns(const struct family_model *m)
+{
+    static const char *const query[] = {
+        [DR_SQL_MARIADB] =
+            "SELECT table_schema, table_name, column_name FROM information_schema.columns WHERE "
+            "table_schema = ? ORDER BY 2, 3 LIMIT 200000",
+        [DR_SQL_POSTGRES] = postgres_columns_sql,
+        [DR_SQL_SQLITE] =
+            "SELECT t.schema, t.name, c.name FROM pragma_table_list t, pragma_table_xinfo(t.name) "
+            "c WHERE t.schema = ? AND t.type = 'table' ORDER BY 2, 3 LIMIT 200000",
+    };
+    struct family_rows rows = {0};
+    dr_sql_bind_text(&m->db->x, m->database);
+    family_rows_read(m->db, &rows, query[m->db->x.dialect]);
+    return rows;
+}
+
+/* Such as "company_id" for "companies". */
+static bool is_id_of(const char *column, const char *table)
+{
+    const size_t length = strlen(table);
+    if (strcasestr(column, "id") == NULL) {
+        return false;
+    }
+    DR_AUTO(free)
+    char *singular = length > 3 && strcasecmp(table + length - 3, "ies") == 0
+                         ? dr_asprintf("%.*sy", (int)length - 3, table)
+                         : NULL;
+    return dr_guess_is_id_of(column, table) ||
+           (singular != NULL && dr_guess_is_id_of(column, singular));
+}
+
+/* The tables are not the job's, so they are read with short time limits, and failures are ignored.
+ */
+static struct family_table *begin_look(struct search *s, const char *schema, const char *name)
+{
+    struct family_db *db = s->model->db;
+    if (db->x.dialect != DR_SQL_SQLITE && family_is_connected(db)) {
+        db->x.rc = dr_sql_undo_check_begin(db->server, &db->err);
+    }
+    s->looks++;
+    struct family_table *t = family_table_find(s->model, schema, name);
+    return t == NULL || t->is_kept || t->seed != NULL || t->described->is_view ||
+                   t->described->is_system
+               ? NULL
+               : t;
+}
+
+static void end_look(struct search *s)
+{
+    struct family_db *db = s->model->db;
+    if (db->x.dialect != DR_SQL_SQLITE) {
+        dr_sql_undo_check_end(db->server);
+    }
+    (void)family_result(db, NULL);
+}
+
+static bool is_costly(struct family_db *db, struct family_table *t, struct family_column *c)
+{
+    return family_link_index(&(struct family_link){.child = t, .from = {.at = &c, .count = 1}}) ==
+               NULL &&
+           dr_sql_count(&db->x, "SELECT 1 FROM %s LIMIT 1 OFFSET %d", t->quoted, SCANNED_ROWS_MAX) >
+               0;
+}
+
+/* The text after FROM for the rows that no link can reach. */
+static const char *unreached_rows(struct family_db *db, const struct family_table *t)
+{
+    const char *rows = dr_sql_format(&db->x, "%s WHERE 1 = 1", t->quoted);
+    for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
+        if (l->action == FAMILY_DELETE) {
+            rows = dr_sql_format(&db->x, "%s AND %s IS NULL", rows,
+                                 l->from.at[l->from.count - 1]->quoted);
+        }
+    }
+    return rows;
+}
+
+/* A table that could not be read is named too, unless its column cannot hold the value. */
+static void report(struct search *s, const struct family_table *t, bool has_rows,
+                   const char *option)
+{
+    const enum dr_code rc = s->model->db->x.rc;
+    if (has_rows || (rc != DR_OK && rc != DR_INPUT && rc != DR_NOT_FOUND)) {
+        if (!dr_sql_has_name(dr_str_text(&s->tables), t->shown)) {
+            dr_str_addf(&s->tables, "%s%s", s->tables.len > 0 ? ", " : "", t->shown);
+        }
+        dr_str_addf(&s->options, " %s", option);
+    }
+}
+
+static void look_for_children(struct search *s, struct family_table *parent,
+                              const struct dr_value *listed)
+{
+    struct family_db *db = s->model->db;
+    struct family_table *t = begin_look(s, family_cell(&listed[0]), family_cell(&listed[1]));
+    struct family_column *c =
+        t == NULL || t == parent ? NULL : family_column_find(t, family_cell(&listed[2]));
+    if (c != NULL && !family_is_reference(t, c)) {
+        struct family_link l = {.parent = parent, .child = t, .to = parent->key};
+        family_columns_add(db, &l.from, c);
+        const char *has_child =
+            family_is_in(db, family_converted(db, &l), &l.from, unreached_rows(db, t));
+        report(s, t, is_costly(db, t, c) || family_census_has(s->model, parent, has_child),
+               dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name, parent->shown));
+    }
+    end_look(s);
+}
+
+static void find_children(struct search *s, struct family_table *parent)
+{
+    const char *key = parent->key.at[0]->name;
+    const bool is_distinctive =
+        !is_generic(key) && !dr_sql_has_name("name code slug number version", key);
+    for (size_t i = 0; i < s->columns.count && s->looks < LOOKS_MAX; i++) {
+        const struct dr_value *listed = s->columns.at[i];
+        const char *column = family_cell(&listed[2]);
+        if (!is_id_of(column, parent->name) && !(is_distinctive && strcasecmp(column, key) == 0)) {
+            continue;
+        }
+        const struct family_table *known =
+            family_table_known(s->model, family_cell(&listed[0]), family_cell(&listed[1]));
+        if (known == NULL || (known->seed == NULL && known != parent &&
+                              !family_is_reference(known, family_column_find(known, column)))) {
+            look_for_children(s, parent, listed);
+        }
+    }
+}
+
+/* `column` is NULL for the table's key. */
+static void look_for_tenant(struct search *s, const char *schema, const char *table,
+                            const char *column)
+{
+    struct family_db *db = s->model->db;
+    struct family_table *t = begin_look(s, schema, table);
+    if (t != NULL && (column != NULL || (t->key.count == 1 && family_has_own_key(t)))) {
+        column = column != NULL ? column : t->key.at[0]->name;
+        const char *is_own = family_has_value(db, t, column, dr_json_get_text(s->tenant, "value"));
+        report(s, t,
+               dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1", unreached_rows(db, t),
+                            is_own) > 0,
+               dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, column));
+    }
+    end_look(s);
+}
+
+/* A foreign key of the tenant column shows the tenant's table, and otherwise the column's name. */
+static void find_tenant_row(struct search *s)
+{
+    const struct family_model *m = s->model;
+    const char *column = dr_json_get_text(s->tenant, "column");
+    for (size_t i = m->order_count; i-- > 0;) {
+        const struct dr_sql_table *t = m->order[i]->described;
+        for (uint32_t n = 0; n < t->foreign_key_count; n++) {
+            const struct dr_sql_foreign_key *k = &t->foreign_key[n];
+            if (k->columns.count == 1 && strcasecmp(k->child_column[0], column) == 0) {
+                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0]);
+                return;
+            }
+        }
+    }
+    for (size_t i = 0; i < s->columns.count && s->options.len == 0 && s->looks < LOOKS_MAX; i++) {
+        const char *table = family_cell(&s->columns.at[i][1]);
+        if ((i == 0 || strcmp(table, family_cell(&s->columns.at[i - 1][1])) != 0) &&
+            is_id_of(column, table)) {
+            look_for_tenant(s, family_cell(s->columns.at[i]), table, NULL);
+        }
+    }
+}
+
+void family_leftovers_find(struct family_model *m, const json_t *job)
+{
+    struct search s = {
+        .model = m, .tenant = json_object_get(job, "tenant"), .columns = list_columns(m)};
+    if (!family_ok(m->db)) {
+        return;
+    }
+    if (s.tenant != NULL && json_object_get(s.tenant, "row") == NULL) {
+        find_tenant_row(&s);
+    }
+    for (size_t i = m->order_count; i-- > 0;) {
+        struct family_table *t = m->order[i];
+        if (t->rows > 0 && t->key.count == 1 && family_has_own_key(t) &&
+            (t->seed != NULL || !family_is_reference(t, t->key.at[0]))) {
+            find_children(&s, t);
+        }
+    }
+    if (s.options.len > 0) {
+        family_warn(m, "tables_left_behind",
+                    dr_sql_format(&m->db->x,
+                                  "related rows seem to stay in %s; to delete them too, add%s",
+                                  s.tables.data, s.options.data));
+    }
+    dr_str_fini(&s.tables);
+    dr_str_fini(&s.options);
+}
