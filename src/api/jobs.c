@@ -12,6 +12,7 @@
 #include "engine/job/sample.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/warnings.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
 static enum dr_code answer_op(struct dr_call *c, int64_t op_id, bool is_repeated,
@@ -152,17 +153,13 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
 }
 
 /* The sender has not seen the plan, so the answer repeats its warnings. */
-static enum dr_code add_warnings(struct dr_call *c, const json_t *scope, struct dr_err *err)
+static enum dr_code add_warnings(struct dr_call *c, const struct dr_plan *plan, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *warnings = json_array();
-    for (size_t i = 0; i < json_array_size(scope); i++) {
-        const json_t *line = json_array_get(scope, i);
-        if (strcmp(dr_json_get_text(line, "label"), "warning") == 0) {
-            dr_json_push(&warnings, json_incref(json_object_get(line, "text")));
-        }
-    }
-    if (warnings == NULL || json_array_size(warnings) > 0) {
-        dr_json_put(&c->reply, "warnings", json_incref(warnings));
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    const struct dr_warnings *list = dr_plan_warnings(plan, arena);
+    dr_json_put(&c->reply, DR_PLAN_WARNINGS_KEY, dr_warnings_to_json(list));
+    if (dr_warnings_first(list) != NULL) {
+        dr_json_put(&c->reply, "warnings", dr_warnings_to_texts(list));
     }
     return c->reply == NULL ? dr_fail_text(err) : DR_OK;
 }
@@ -188,7 +185,7 @@ static enum dr_code plan_and_store(struct dr_call *c, struct dr_prepared *p,
     dr_api_count_commit(c->api, begin);
     DR_TRY(rc);
     DR_TRY(answer_op(c, op_id, is_repeated, err));
-    return add_warnings(c, dr_plan_scope(p->plan), err);
+    return add_warnings(c, p->plan, err);
 }
 
 static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, const json_t *asked,

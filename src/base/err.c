@@ -74,6 +74,7 @@ void dr_err_clear(struct dr_err *err)
         return;
     }
     err->code = DR_OK;
+    err->consent = 0;
     err->msg[0] = '\0';
 }
 
@@ -91,6 +92,7 @@ enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...
     (void)dr_secret_vformat(text, sizeof text, fmt, args);
     va_end(args);
     err->code = code;
+    err->consent = 0;
     memcpy(err->msg, text, sizeof text);
     return code;
 }

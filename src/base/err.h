@@ -62,6 +62,7 @@ enum { DR_ERR_BYTES = 1024 };
 struct dr_err {
     enum dr_code code;
     char msg[DR_ERR_BYTES]; /* always NUL-terminated; "" when code is DR_OK */
+    unsigned consent;       /* the option that lifts this refusal (data/consent.h), or 0 */
 };
 
 const char *dr_code_name(enum dr_code code); /* "REFUSED" */

@@ -23,6 +23,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/warnings.h"
 #include "engine/undo/conflicts.h"
 #include "obs/log.h"
 
@@ -68,24 +69,8 @@ static uint64_t took_of(const struct dr_op *op)
 /* The warnings of a plan's summary, each with its collection. */
 static json_t *notes_of(const json_t *summary)
 {
-    size_t i;
-    const json_t *part;
-    json_t *notes = json_array();
-    json_array_foreach(json_object_get(summary, "parts"), i, part)
-    {
-        const char *warning = dr_json_get_text(part, "warning");
-        const char *name = dr_json_get_text(part, "collection");
-        if (warning != NULL) {
-            dr_json_push(&notes, json_sprintf("%s: %s", dr_or_empty(name), warning));
-        }
-    }
-    json_array_foreach(json_object_get(summary, "scope"), i, part)
-    {
-        if (strcmp(dr_json_get_string(part, "label"), "warning") == 0) {
-            dr_json_push(&notes, json_incref(json_object_get(part, "text")));
-        }
-    }
-    return notes;
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    return dr_warnings_to_texts(dr_plan_stored_warnings(summary, arena));
 }
 
 static int set_account(json_t *j, const struct dr_account *a)

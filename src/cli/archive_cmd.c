@@ -403,7 +403,7 @@ static enum dr_code expire_one(struct expiry *x, struct dr_err *err)
                        "be rolled back.",
                        (long long)op.id, dr_show_when(op.archive_until, when, sizeof when),
                        op.target);
-        DR_TRY(dr_cli_confirm_op(x->c, NULL, what, &op, err));
+        DR_TRY(dr_cli_confirm_op(x->c, what, &op, err));
     }
     uint64_t bytes = 0;
     x->c->place = DR_AT_DATA;

@@ -13,6 +13,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/nouns.h"
 #include "engine/plan/totals.h"
+#include "engine/plan/warnings.h"
 
 enum { ANSWER_BYTES = 512, WHAT_BYTES = 1024, ITEMS_BYTES = 768, STEPS_SHOWN = 6, FEW_ITEMS = 100 };
 
@@ -80,10 +81,9 @@ static bool will_ask(const struct dr_cli *c)
     return !c->is_yes && dr_cli_has_terminal(c);
 }
 
-enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char *what,
-                               const struct dr_op *op, struct dr_err *err)
+enum dr_code dr_cli_confirm_op(struct dr_cli *c, const char *what, const struct dr_op *op,
+                               struct dr_err *err)
 {
-    DR_AUTO(str) struct dr_str lines = {0};
     DR_AUTO(json) json_t *question = question_of(what, op->target);
     const char *dot = strchr(op->target, '.');
     /* The name of a bucket or a host has dots too. */
@@ -97,35 +97,46 @@ enum dr_code dr_cli_confirm_op(struct dr_cli *c, const json_t *scope, const char
     if (op->source_op != 0 && op->items_estimated <= FEW_ITEMS) {
         dr_json_put(&question, "yes_no", json_true());
     }
-    dr_plan_print_scope(scope, will_ask(c) ? NULL : "warning", &lines);
-    dr_cli_write(dr_str_text(&lines), stderr);
     return dr_cli_ask(c, question, err);
 }
 
-void dr_cli_warn_of_parts(const json_t *summary)
+void dr_cli_warn_of_plan(const struct dr_cli *c, const json_t *summary, const char *prefix)
 {
-    DR_AUTO(str) struct dr_str line = {0};
-    const json_t *parts = json_object_get(summary, "parts");
-    for (size_t i = 0; i < json_array_size(parts); i++) {
-        const json_t *part = json_array_get(parts, i);
-        if (dr_json_get_text(part, "warning") != NULL) {
-            dr_str_clear(&line);
-            dr_cli_add_visible(json_object_get(part, "collection"), &line);
-            dr_str_add(&line, ": ");
-            dr_cli_add_visible(json_object_get(part, "warning"), &line);
-            dr_cli_warn("%s", dr_str_text(&line));
-        }
+    DR_AUTO(str) struct dr_str lines = {0};
+    const bool is_watched = dr_cli_has_terminal(c) || (c->served == NULL && isatty(STDERR_FILENO));
+    dr_plan_print_warnings(summary,
+                           is_watched && !c->is_quiet ? DR_WARNINGS_ALL : DR_WARNINGS_UNATTENDED,
+                           prefix, &lines);
+    dr_cli_write(dr_str_text(&lines), stderr);
+}
+
+static void print_scope(const json_t *summary, enum dr_warning_choice choice)
+{
+    DR_AUTO(str) struct dr_str lines = {0};
+    dr_plan_print_scope(json_object_get(summary, "scope"), NULL, &lines);
+    dr_plan_print_warnings(summary, choice, "", &lines);
+    dr_cli_write(dr_str_text(&lines), stderr);
+}
+
+void dr_cli_recall_plan(const struct dr_cli *c, const json_t *summary)
+{
+    if (will_ask(c)) {
+        print_scope(summary, DR_WARNINGS_ALL);
+    } else {
+        dr_cli_warn_of_plan(c, summary, "");
     }
 }
 
 /* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
-static enum dr_code check_accepted(const struct dr_cli *c, const json_t *scope, struct dr_err *err)
+static enum dr_code check_accepted(const struct dr_cli *c, const json_t *summary,
+                                   struct dr_err *err)
 {
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
     bool is_open = false;
-    for (size_t i = 0; will_ask(c) && i < json_array_size(scope); i++) {
-        const json_t *line = json_array_get(scope, i);
-        if (json_object_get(line, "accept") != NULL) {
-            (void)fprintf(stderr, "  %s\n", dr_json_get_text(line, "text"));
+    for (; will_ask(c) && w != NULL; w = w->next) {
+        if (w->accept != NULL) {
+            (void)fprintf(stderr, "  %s\n", w->text);
             is_open = true;
         }
     }
@@ -152,11 +163,16 @@ static enum dr_code scope_of_stored_job(struct dr_cli *c, const struct dr_op *op
     return rc;
 }
 
-static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, const json_t *summary,
+/* *out is a summary that has a scope, if that will be shown. */
+static enum dr_code read_scope(struct dr_cli *c, const struct dr_op *op, json_t *summary,
                                json_t **out, struct dr_err *err)
 {
-    *out = json_incref(json_object_get(summary, "scope"));
-    return *out == NULL && will_ask(c) ? scope_of_stored_job(c, op, out, err) : DR_OK;
+    if (json_object_get(summary, "scope") == NULL && will_ask(c)) {
+        dr_cli_warn_of_plan(c, summary, "");
+        return scope_of_stored_job(c, op, out, err);
+    }
+    *out = json_incref(summary);
+    return DR_OK;
 }
 
 /* "1 row of app.users and 266 rows of 12 other tables", with the tables in which the plan found
@@ -236,29 +252,26 @@ enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p, struc
 {
     char what[WHAT_BYTES];
     c->place = DR_AT_NOTHING;
-    if (check_accepted(c, dr_plan_scope(p->plan), err) != DR_OK) {
-        return DR_REFUSED;
-    }
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_plan_to_json(p->plan, false, &summary, err));
-    const bool shows_plan = will_ask(c) && !c->is_quiet;
-    if (shows_plan) {
+    DR_TRY(check_accepted(c, summary, err));
+    if (will_ask(c) && !c->is_quiet) {
         DR_AUTO(str) struct dr_str out = {0};
         DR_TRY(dr_cli_format_plan(c, p->plan, false, STEPS_SHOWN, &out, err));
         dr_str_addc(&out, '\n');
         dr_cli_write(dr_str_text(&out), stderr);
     } else {
-        dr_cli_warn_of_parts(summary);
+        dr_cli_recall_plan(c, summary);
     }
     struct dr_op op = {.steps = dr_plan_step_count(p->plan),
                        .source_op = p->request->source_op,
-                       .items_estimated = dr_plan_estimated(p->plan),
+                       .items_estimated = dr_plan_going(p->plan),
                        .is_irreversible = dr_plan_is_irreversible(p->plan)};
     dr_copy_text(op.kind, sizeof op.kind, p->request->kind->name);
     dr_copy_text(op.target, sizeof op.target, dr_request_target(p->request));
     dr_copy_text(op.store_url, sizeof op.store_url, dr_or_empty(p->request->store_url));
     describe(&op, p->request->json, summary, what, sizeof what);
-    return dr_cli_confirm_op(c, shows_plan ? NULL : dr_plan_scope(p->plan), what, &op, err);
+    return dr_cli_confirm_op(c, what, &op, err);
 }
 
 enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
@@ -275,7 +288,6 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     }
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_job_read_summary(c->queue, op->id, &summary, err));
-    dr_cli_warn_of_parts(summary);
     DR_AUTO(json) json_t *job = NULL;
     DR_TRY(op->is_irreversible ? dr_job_read_stored(c->queue, op->id, &job, err) : DR_OK);
     if (hold_end(job) > op->created_at && hold_end(job) <= dr_wall_now()) {
@@ -284,7 +296,8 @@ enum dr_code dr_cli_approve_op(struct dr_cli *c, const struct dr_op *op, struct 
     describe(op, job, summary, what, sizeof what);
     DR_TRY(read_scope(c, op, summary, &scope, err));
     DR_TRY(check_accepted(c, scope, err));
-    return dr_cli_confirm_op(c, scope, what, op, err);
+    dr_cli_recall_plan(c, scope);
+    return dr_cli_confirm_op(c, what, op, err);
 }
 
 enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, int64_t to_step,
@@ -318,6 +331,7 @@ enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op, i
     }
     if (is_read && will_ask(c) && read_scope(c, op, summary, &scope, &ignored) == DR_OK) {
         (void)fprintf(stderr, "Operation %lld was planned as:\n", (long long)op->id);
+        print_scope(scope, DR_WARNINGS_OF_UNDO);
     }
-    return dr_cli_confirm_op(c, scope, what, op, err);
+    return dr_cli_confirm_op(c, what, op, err);
 }

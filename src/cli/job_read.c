@@ -6,6 +6,7 @@
 #include "cli/job_private.h"
 #include "cli/names.h"
 #include "cli/reword.h"
+#include "data/warning.h"
 #include "engine/draft.h"
 #include "engine/schema/schema.h"
 
@@ -90,9 +91,8 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     }
     DR_TRY(rc);
     struct dr_request *r = out->request;
-    for (uint32_t i = 0; i < r->warning_count; i++) {
-        r->warning[i] =
-            dr_arena_strdup(r->arena, dr_cli_reword(c->command, r->warning[i], text, sizeof text));
+    for (struct dr_warning *w = dr_warnings_first(r->warnings); w != NULL; w = w->next) {
+        w->text = dr_arena_strdup(r->arena, dr_cli_reword(c->command, w->text, text, sizeof text));
     }
     dr_cli_add_unit_warnings(c, r, err);
     return DR_OK;

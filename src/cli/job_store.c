@@ -58,9 +58,7 @@ enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *e
     c->place = DR_AT_DATA;
     DR_TRY(dr_job_read_summary(c->queue, op_id, &summary, err));
     if (c->is_yes) {
-        dr_cli_warn_of_parts(summary);
-        DR_TRY(
-            dr_cli_confirm_op(c, json_object_get(summary, "scope"), "", &(struct dr_op){0}, err));
+        dr_cli_warn_of_plan(c, summary, "");
     }
     const bool is_detached = c->command->kind != NULL && c->command->kind->form->is_detached;
     if (!dr_command_is(c->command, "submit") && !is_detached) {

@@ -9,6 +9,7 @@
 #include "base/instant.h"
 #include "base/json_build.h"
 #include "engine/plan/columns.h"
+#include "engine/plan/warnings.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/policies.h"
 
@@ -289,7 +290,6 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
 {
     const json_t *p = json_array_get(list, row);
     const json_t *plan = json_object_get(p, "plan");
-    const json_t *scope = json_object_get(plan, "scope");
     dr_str_add(&cell[0], dr_json_get_string(p, "name"));
     dr_str_add(&cell[1], json_is_object(plan) ? dr_json_get_string(plan, "kind") : "-");
     dr_str_add(&cell[2], json_is_object(plan) ? dr_json_get_string(plan, "target") : "-");
@@ -301,7 +301,7 @@ static bool fill_plan(void *list, uint64_t row, struct dr_str *cell)
     add_remark(&cell[7], "", json_is_false(json_object_get(p, "enabled")) ? "not enabled" : "");
     add_remark(&cell[7], "failed: ", dr_json_get_string(json_object_get(p, "error"), "message"));
     add_remark(&cell[7], "needs approval: ", dr_json_get_string(p, "needs_approval"));
-    dr_plan_print_scope(scope, "warning", &cell[7]);
+    dr_plan_print_warnings(plan, DR_WARNINGS_ALL, "", &cell[7]);
     return true;
 }
 

@@ -64,16 +64,12 @@ static enum dr_exit exit_of_run(const json_t *run)
     return has_advanced || dr_json_get_flag(run, "succeeded") ? DR_EXIT_DONE : DR_EXIT_EARLY;
 }
 
-static void warn_of_plan(const struct dr_cli *c, const char *name, int64_t op_id)
+static void warn_of_plan(const struct dr_cli *c, const char *prefix, int64_t op_id)
 {
     DR_AUTO(json) json_t *summary = NULL;
-    DR_AUTO(str) struct dr_str lines = {0};
     struct dr_err ignored = {0};
     if (op_id != 0 && dr_job_read_summary(c->queue, op_id, &summary, &ignored) == DR_OK) {
-        dr_plan_print_scope(json_object_get(summary, "scope"), "warning", &lines);
-    }
-    if (lines.len > 0) {
-        dr_cli_complain("policy %s: %.*s", name, (int)lines.len - 1, lines.data);
+        dr_cli_warn_of_plan(c, summary, prefix);
     }
 }
 
@@ -89,8 +85,8 @@ static void say_run(const struct dr_cli *c, const json_t *run)
     if (dr_queue_op(c->queue, op_id, &op, NULL) != DR_OK) {
         op = (struct dr_op){0};
     }
-    warn_of_plan(c, name, op_id);
     (void)snprintf(prefix, sizeof prefix, "policy %s: ", name);
+    warn_of_plan(c, prefix, op_id);
     dr_cli_warn_of_run(c, op_id, false, prefix);
     if (dr_json_get_count(run, "held") > 0) {
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,

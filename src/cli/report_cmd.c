@@ -10,6 +10,7 @@
 #include "engine/custody/certificate.h"
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/warnings.h"
 #include "engine/undo/conflicts.h"
 
 enum { ROWS_SHOWN = 60, CONFLICTS_SHOWN = 10, HMS_BYTES = 40 };
@@ -200,9 +201,11 @@ static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
                part->steps == 0 ? "-" : dr_strategy_name(part->strategy),
                (unsigned long long)part->steps, (unsigned long long)part->estimated,
                (unsigned long long)part->total, part->why);
-        if (part->warning != NULL) {
-            dr_log(c->log, DR_LOG_WARN, "collection", "name=%s warning=%s", part->collection,
-                   part->warning);
+        DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+        for (const struct dr_warning *w = dr_warnings_first(dr_plan_part_warnings(part, arena));
+             w != NULL; w = w->next) {
+            dr_log(c->log, dr_warning_type(w->code)->is_hint ? DR_LOG_INFO : DR_LOG_WARN,
+                   "collection", "name=%s warning=%s", part->collection, w->text);
         }
     }
 }
@@ -253,11 +256,11 @@ enum dr_code dr_cli_say_nothing_due(struct dr_cli *c, json_t *result, struct dr_
     if (c->is_json || c->is_quiet) {
         dr_plan_print_scope(json_object_get(result, "scope"), "held", &line);
         dr_cli_write(line.len > 0 ? "warning: " : "", stderr);
-        dr_plan_print_scope(json_object_get(result, "scope"), "warning", &line);
     } else {
         dr_plan_print_nothing_due(result, &line);
         dr_str_addc(&line, '\n');
     }
     dr_cli_write(dr_str_text(&line), stderr);
+    dr_cli_warn_of_plan(c, result, "");
     return c->is_json ? dr_cli_put_json(json_incref(result), err) : DR_OK;
 }

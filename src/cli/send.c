@@ -68,12 +68,13 @@ static enum dr_code confirm_request(struct dr_cli *c, const struct dr_request *r
                                     struct dr_err *err)
 {
     char what[WHAT_BYTES];
-    DR_AUTO(json) json_t *scope = NULL;
+    DR_AUTO(json) json_t *summary = NULL;
     struct dr_op op = {0};
     dr_copy_text(op.target, sizeof op.target, dr_request_target(r));
-    DR_TRY(dr_plan_scope_of_request(r, &scope, err));
+    DR_TRY(dr_plan_scope_of_request(r, &summary, err));
+    dr_cli_recall_plan(c, summary);
     (void)snprintf(what, sizeof what, "This is %s of %s, at the daemon.", r->kind->name, op.target);
-    return dr_cli_confirm_op(c, scope, what, &op, err);
+    return dr_cli_confirm_op(c, what, &op, err);
 }
 
 /* For a daemon of an older version, which shows no plan: the question shows what the job says. */

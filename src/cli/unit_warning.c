@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/cli_private.h"
+#include "data/warning.h"
 #include "engine/draft.h"
 
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes)
@@ -39,7 +40,7 @@ void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r, stru
     char text[DR_UNIT_WARNING_BYTES];
     for (uint32_t i = 0; i < c->args->given_count; i++) {
         if (dr_cli_unit_warning(&c->args->given[i], text, sizeof text)) {
-            dr_request_warn(r, err, "%s", text);
+            dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s", text);
         }
     }
 }

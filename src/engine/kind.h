@@ -58,6 +58,7 @@ struct dr_kind {
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */
 
     struct dr_kind_policy policy;
+    const char *with_children; /* the kind of the same job with "with_children", or NULL */
 
     /* The functions are called in this order. Only `parse` and `plan` are required. */
 

@@ -67,6 +67,7 @@ struct dr_chunk {
 };
 
 struct dr_sql_obstacle;
+struct dr_warnings; /* data/warning.h */
 
 /* How much of a set of items meets a condition. A survey that cannot count looks for one item that
  * does not, and its numbers are then estimates, on which no guard may rely. */
@@ -112,7 +113,7 @@ struct dr_collection {
     const char *shard_of;              /* the sharded table of which it is a piece, or NULL */
     const char *create_text;           /* encoded commands that create it again, or NULL */
     const char *drop_text;             /* encoded command that drops it when empty, or NULL */
-    const char *warning;               /* something a person should know, or NULL */
+    struct dr_warnings *warnings;      /* may be NULL */
     /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
      * those of this filter, and so the steps must use it. NULL: as it was given. */
     const struct dr_filter *filter;
@@ -303,10 +304,10 @@ struct dr_undo_check {
     bool is_erased;    /* the range was walked to its end; otherwise it is being planned */
     bool is_recreated; /* the undo also creates the collection */
     bool may_rehearse;
-    uint64_t rehearsed; /* out: items that were erased and restored, and found equal */
-    char obstacle[200]; /* out: why none was; "" if the store never rehearses */
-    char warning[1024]; /* out: for the plan, or "" */
-    char misfit[400];   /* out: why an item did not come back, if the range allows that; or "" */
+    uint64_t rehearsed;           /* out: items that were erased and restored, and found equal */
+    char obstacle[200];           /* out: why none was; "" if the store never rehearses */
+    struct dr_warnings *warnings; /* for the plan, or NULL */
+    char misfit[400]; /* out: why an item did not come back, if the range allows that; or "" */
 };
 
 /* The question and the answers of dr_store_measure. */

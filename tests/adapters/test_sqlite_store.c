@@ -3,6 +3,7 @@
 /* The promises of adapters/sqlite that are its own: rows come back bit for bit, what changed is
  * left alone, failures are told apart. tests/conform has what all stores share. */
 #include "adapters/sqlite_store_help.h"
+#include "data/warning.h"
 #include "support/names.h"
 
 /* ---- round trips ---- */
@@ -479,7 +480,7 @@ static void a_survey_of_a_plain_file_tells_what_may_be_erased(void **state)
     assert_string_equal(p->drop_text, "{\"action\":\"drop_table\",\"table\":\"p\"}");
     const struct dr_collection *c = find_collection(&got, "main.c");
     assert_true(!c->has_reference && c->has_triggers);
-    assert_has(c->warning, "\"b\"");
+    assert_has(dr_warnings_join(c->warnings), "\"b\"");
     assert_int_equal(c->rows_matched, 0);
     assert_true(find_collection(&got, "main.v")->is_view);
     assert_true(find_collection(&got, "main.sqlite_sequence")->is_system);
@@ -504,7 +505,7 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     assert_int_equal(c->epoch, 7);
     assert_int_equal(c->rows_total, 4);
     assert_int_equal(c->chunk[0].rows, 2);
-    assert_names(c->warning, "s1*2*orphans");
+    assert_names(dr_warnings_join(c->warnings), "s1*2*orphans");
     dr_arena_destroy(got.arena);
     change_file("layout.db", "INSERT INTO drover_shards VALUES('gone', 'gone.db');"
                              "INSERT INTO drover_chunks VALUES('d', 't', 'gone', '[5]', '[7]'),"
@@ -513,9 +514,9 @@ static void a_survey_of_a_layout_warns_of_what_is_odd(void **state)
     c = find_collection(&got, "d.t");
     assert_int_equal(c->chunk_count, 3);
     assert_true(c->chunk[0].is_rows_known && !c->chunk[1].is_rows_known);
-    assert_has(c->warning, "gone.db");
+    assert_has(dr_warnings_join(c->warnings), "gone.db");
     assert_int_equal(c->selected, DR_EXTENT_UNKNOWN); /* the nodes that answer spare no row */
-    assert_has(c->warning, "gap");
+    assert_has(dr_warnings_join(c->warnings), "gap");
     dr_arena_destroy(got.arena);
     assert_int_equal(survey(s, "e", NULL, &got), DR_NOT_FOUND);
     assert_names(err.msg, "\"*\"*: d");

@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 
 #include "base/sanitizer.h"
+#include "data/warning.h"
 #include "engine/plan_world.h"
 #include "support/asserts.h"
 
@@ -293,12 +294,12 @@ static void drop_of_all_skips_views_and_says_so(void **state)
     assert_int_equal(dr_plan_step_count(w->plan), 2);
     assert_int_equal(dr_plan_estimated(w->plan), 5);
     assert_int_equal(dr_plan_part_count(w->plan), 3);
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "view");
-    assert_has(dr_plan_part_at(w->plan, 1)->warning, "left alone");
+    assert_has(dr_warnings_join(dr_plan_part_at(w->plan, 0)->warnings), "view");
+    assert_has(dr_warnings_join(dr_plan_part_at(w->plan, 1)->warnings), "left alone");
     w->collection[2].chunk_count = 0;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 0);
-    assert_has(dr_plan_part_at(w->plan, 2)->warning, "no chunk");
+    assert_has(dr_warnings_join(dr_plan_part_at(w->plan, 2)->warnings), "no chunk");
     w->survey.collection_count = 2;
     refuse(w, DR_NOT_FOUND, "acme: *collection");
     w->survey.collection_count = 0;
@@ -314,9 +315,12 @@ static void filters_that_say_too_much_or_nonsense_are_refused(void **state)
     refuse(w, DR_REFUSED, "whole_collection");
     w->request.whole_collection = true;
     plan_ok(w);
-    w->collection[1].warning = "the index \"has no field\" is not valid"; /* wording: input */
+    DR_AUTO(arena) struct dr_arena *found = dr_arena_create(256);
+    w->collection[1].warnings = dr_warnings_create(found);
+    dr_warn(w->collection[1].warnings, DR_WARN_COUNT_FAILED,
+            "the index \"has no field\" is not valid"); /* wording: input */
     plan_ok(w);
-    w->collection[1].warning = NULL;
+    w->collection[1].warnings = NULL;
     w->collection[1].missing_field = "customr";
     refuse(w, DR_INPUT, "\"customr\"");
     w->collection[1].missing_field = NULL;
@@ -405,7 +409,7 @@ static void overlapping_chunks_are_never_planned(void **state)
     refuse(w, DR_CORRUPT, "overlap");
     w->chunk[1][1].from = bound1(num(11)); /* a hole is worked around, and told */
     plan_ok(w);
-    assert_has(dr_plan_part_at(w->plan, 1)->warning, "hole");
+    assert_has(dr_warnings_join(dr_plan_part_at(w->plan, 1)->warnings), "hole");
     w->collection[2].chunk_count = 2;
     refuse(w, DR_CORRUPT, "unsharded");
     free_world(w);

@@ -2,6 +2,7 @@
 /* labels: core quick */
 /* The promises of what plan/ writes: the codec of a step's command, the table for people, the JSON.
  */
+#include "data/warning.h"
 #include "engine/plan_world.h"
 #include "support/names.h"
 
@@ -110,7 +111,9 @@ static void print_is_aligned_and_hides_secrets(void **state)
     w->request.tuning.batch_items_max = 10000;
     w->chunk[0][0].rows = 1234567;
     w->collection[0].rows_total = 1234667;
-    w->collection[1].warning = "has\x1b[31m colours";
+    DR_AUTO(arena) struct dr_arena *found = dr_arena_create(256);
+    w->collection[1].warnings = dr_warnings_create(found);
+    dr_warn(w->collection[1].warnings, DR_WARN_COUNT_FAILED, "has\x1b[31m colours");
     plan_ok(w);
     struct dr_str text;
     print_plan(w, true, 3, &text);
@@ -127,9 +130,9 @@ static void print_is_aligned_and_hides_secrets(void **state)
         "    why: hash-sharded by (user): one step per chunk, 2 chunks on 2 nodes\n"
         "acme.orders    shard-range   high            6        300        300\n"
         "    why: range-sharded by (customer): one step per chunk, 3 chunks on 2 nodes\n"
-        "    warning: has?[31m colours\n"
         "acme.settings  shard-range   high            2          5          5\n"
         "    why: unsharded: walks the primary key on s1\n"
+        "warning: acme.orders: has?[31m colours\n"
         "\n"
         "#  STAGE  NODE  STEP                                                   ITEMS  UNDO\n"
         "1      1  s1    delete acme.events hashed chunk [MinKey, 0) on s1  1,234,567  from the "

@@ -4,6 +4,8 @@
  * is left alone and why, what is dropped, how the balancer rests, and the table of chunks. */
 #include "jobs/mongodb_world.h"
 
+#include "data/warning.h"
+
 /* --- everything ------------------------------------------------------------------------------ */
 
 static void a_step_for_each_chunk_and_one_for_a_plain_collection(void **state)
@@ -46,9 +48,10 @@ static void views_and_system_collections_are_left_alone_with_the_reason(void **s
     plan_ok(w);
     expect_steps(w, false,
                  "1 1 w0 5 delete acme.settings on a\n2 1 w1 0 verify acme.settings on a\n");
-    assert_names(part_of(w, "acme.events")->warning, "view");
-    assert_has(part_of(w, "acme.orders")->warning, "system");
-    assert_has(part_of(w, "acme.meters")->warning, "a time series of this version");
+    assert_names(dr_warnings_join(part_of(w, "acme.events")->warnings), "view");
+    assert_has(dr_warnings_join(part_of(w, "acme.orders")->warnings), "system");
+    assert_has(dr_warnings_join(part_of(w, "acme.meters")->warnings),
+               "a time series of this version");
     free_world(w);
 }
 
@@ -94,7 +97,9 @@ static void a_chunk_that_could_not_be_counted_is_still_erased(void **state)
     w->chunk[ORDERS_AT][2].is_rows_known = false;
     w->chunk[ORDERS_AT][2].rows = w->chunk[ORDERS_AT][2].bytes = 0;
     w->collection[ORDERS_AT].rows_total = w->collection[ORDERS_AT].rows_matched = 311;
-    w->collection[ORDERS_AT].warning = "dataSize failed";
+    DR_AUTO(arena) struct dr_arena *found = dr_arena_create(256);
+    w->collection[ORDERS_AT].warnings = dr_warnings_create(found);
+    dr_warn(w->collection[ORDERS_AT].warnings, DR_WARN_COUNT_FAILED, "dataSize failed");
     plan_ok(w);
     expect_steps(w, false,
                  "1 1 w0 100 delete acme.orders chunk [MinKey, 10) on a\n"
@@ -104,7 +109,7 @@ static void a_chunk_that_could_not_be_counted_is_still_erased(void **state)
                  "5 1 w2 0 verify acme.orders chunk [10, 20) on b\n"
                  "6 1 w3 0 verify acme.orders chunk [20, MaxKey) on a\n");
     assert_int_equal(dr_plan_estimated(w->plan), 311);
-    assert_has(part_of(w, "acme.orders")->warning, "dataSize failed");
+    assert_has(dr_warnings_join(part_of(w, "acme.orders")->warnings), "dataSize failed");
     struct dr_str out;
     dr_str_init(&out);
     assert_int_equal(dr_plan_print(w->plan, true, 0, &out, &w->err), DR_OK);
@@ -124,14 +129,14 @@ static void completed_shards_are_left_out_until_asked_again(void **state)
     expect_steps(w, false,
                  "1 1 w0 100 delete acme.orders chunk [10, 20) on b\n"
                  "2 1 w1 0 verify acme.orders chunk [10, 20) on b\n");
-    const char *warning = part_of(w, "acme.orders")->warning;
+    const char *warning = dr_warnings_join(part_of(w, "acme.orders")->warnings);
     assert_has(warning, "completed on a (2026-11-21T10:00Z) per status documents; --again");
     assert_lacks(warning, "documents are there");
     free_world(w);
     w = make_world(ORDERS ",\"again\":true}", DONE_ON_A);
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 6);
-    assert_null(part_of(w, "acme.orders")->warning);
+    assert_null(dr_warnings_join(part_of(w, "acme.orders")->warnings));
     free_world(w);
 }
 
@@ -160,7 +165,8 @@ static void a_collection_that_is_completed_everywhere_has_no_steps(void **state)
     w->chunk[SETTINGS][0].rows = 0;
     plan_ok(w);
     assert_int_equal(part_of(w, "acme.orders")->steps, 0);
-    assert_has(part_of(w, "acme.orders")->warning, "completed on a (t1), b (t2)");
+    assert_has(dr_warnings_join(part_of(w, "acme.orders")->warnings),
+               "completed on a (t1), b (t2)");
     assert_int_equal(part_of(w, "acme.settings")->steps, 0);
     assert_int_equal(dr_plan_step_count(w->plan), 4); /* events */
     free_world(w);
@@ -200,7 +206,7 @@ static void the_database_goes_last_and_only_with_all_of_its_collections(void **s
     w->collection[EVENTS].is_view = true;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 3 + 3 + 1 + 1 + 2);
-    assert_names(part_of(w, "acme.events")->warning, "view*database");
+    assert_names(dr_warnings_join(part_of(w, "acme.events")->warnings), "view*database");
     free_world(w);
 }
 
@@ -283,9 +289,9 @@ static void a_move_under_way_is_told_with_its_collection(void **state)
     struct world *w = make_world(JOB "}", "{\"balancer\":{\"moving\":[\"acme.orders: chunk moves "
                                           "from a to b\"]},\"collections\":{}}");
     plan_ok(w);
-    assert_has(part_of(w, "acme.orders")->warning,
+    assert_has(dr_warnings_join(part_of(w, "acme.orders")->warnings),
                "rebalancing now (chunk moves from a to b): waits until that has ended");
-    assert_null(part_of(w, "acme.events")->warning);
+    assert_null(dr_warnings_join(part_of(w, "acme.events")->warnings));
     free_world(w);
 }
 

@@ -4,6 +4,8 @@
  * strategy, what needs consent, and the temporary index. */
 #include "jobs/mongodb_world.h"
 
+#include "data/warning.h"
+
 /* --- filters --------------------------------------------------------------------------------- */
 
 #define FILTERED ORDERS ",\"filter\":{\"status\":\"old\"}"
@@ -45,13 +47,13 @@ static void a_filter_on_the_shard_key_takes_only_the_surveyed_chunks(void **stat
                  "4 1 w2 0 verify acme.orders chunk [20, MaxKey) on a\n");
     assert_int_equal(dr_plan_part_at(w->plan, 0)->strategy, DR_BY_CHUNK_RANGE);
     assert_string_equal(dr_plan_part_at(w->plan, 0)->why, "evidence");
-    assert_lacks(dr_plan_part_at(w->plan, 0)->warning, "hole");
+    assert_lacks(dr_warnings_join(dr_plan_part_at(w->plan, 0)->warnings), "hole");
     assert_int_equal(dr_plan_estimated(w->plan), 30);
     w->collection[ORDERS_AT].chunk_count = 0;
     w->collection[ORDERS_AT].rows_matched = 0;
     plan_ok(w);
     assert_int_equal(dr_plan_step_count(w->plan), 0);
-    assert_names(dr_plan_part_at(w->plan, 0)->warning, "chunk*match");
+    assert_names(dr_warnings_join(dr_plan_part_at(w->plan, 0)->warnings), "chunk*match");
     free_world(w);
 }
 

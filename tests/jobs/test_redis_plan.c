@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/sanitizer.h"
 #include "base/str.h"
+#include "data/warning.h"
 #include "engine/plan/plan.h"
 #include "jobs/redis/stats/keyseq.h"
 #include "jobs/redis/stats/kind.h"
@@ -197,7 +198,7 @@ static void slices_do_not_cross_services(void **state)
         "\"request\"}}\n"
         "  - {\"do\":\"nothing\"}\n");
     expect_part(w, DR_BY_KEY_LIST, "116*1,000");
-    assert_null(dr_plan_part_at(w->plan, 0)->warning);
+    assert_null(dr_warnings_join(dr_plan_part_at(w->plan, 0)->warnings));
     assert_int_equal(dr_plan_estimated(w->plan), 116);
     free_world(w);
 }
@@ -221,7 +222,7 @@ static void every_stand_alone_server_is_asked(void **state)
                  "5 3 -10 w2 0 verify*s1*[0, 58)*h2:2\n"
                  "6 3 -10 w3 0 verify*s1*[0, 58)*h3:3\n");
     assert_names(dr_plan_part_at(w->plan, 0)->why, "174");
-    assert_has(dr_plan_part_at(w->plan, 0)->warning, "h3:3");
+    assert_has(dr_warnings_join(dr_plan_part_at(w->plan, 0)->warnings), "h3:3");
     assert_int_equal(dr_plan_no_return(w->plan), 1);
     free_world(w);
 }

@@ -12,6 +12,7 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
+#include "data/warning.h"
 #include "engine/plan/plan.h"
 #include "jobs/sql/purge/kind.h"
 #include "support/asserts.h"
@@ -247,7 +248,7 @@ static void a_table_without_a_key_needs_to_be_allowed(void **state)
     w->request->allow_scan = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_FULL_SCAN);
-    assert_has(part_of(w)->warning, "key");
+    assert_has(dr_warnings_join(part_of(w)->warnings), "key");
     free_world(w);
 }
 
@@ -263,7 +264,7 @@ static void all_rows_need_consent_and_bring_advice(void **state)
     w->request->whole_collection = true;
     plan_ok(w);
     assert_int_equal(part_of(w)->strategy, DR_BY_CHUNK_RANGE);
-    assert_has(part_of(w)->warning, "partition p1 can be dropped");
+    assert_has(dr_warnings_join(part_of(w)->warnings), "partition p1 can be dropped");
     free_world(w);
 }
 

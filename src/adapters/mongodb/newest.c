@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
+#include "data/warning.h"
 
 enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
 
@@ -38,9 +39,12 @@ static enum dr_code warn_of_order(struct mongodb_scope *c, const struct mongodb_
                           ? "is text, and a document stays if either its bytes or the "
                             "collation put it among the newest"
                           : NULL;
-    return why == NULL
-               ? DR_OK
-               : mongodb_scope_warn(c, json_sprintf("%s of %s %s", field, c->s->coll.ns, why), err);
+    return why == NULL ? DR_OK
+                       : mongodb_scope_warn(c,
+                                            dr_warning_json(DR_WARN_AMBIGUOUS_INPUT,
+                                                            json_sprintf("%s of %s %s", field,
+                                                                         c->s->coll.ns, why)),
+                                            err);
 }
 
 static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)

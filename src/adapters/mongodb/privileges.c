@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/mask_private.h"
+#include "data/warning.h"
 
 enum { SEARCH_MS = 5000 };
 
@@ -233,13 +234,15 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
         rc = find_missing(&p, range, check->is_recreated, err);
     }
     if (rc == DR_OK && p.missing != NULL && is_enforced(p.s, p.login)) {
-        (void)snprintf(check->warning, sizeof check->warning,
-                       "a rollback needs the privilege %s, which the login lacks; grant it, or "
-                       "give up the rollback with --irreversible",
-                       p.missing);
+        DR_AUTO(free)
+        char *lack =
+            dr_asprintf("a rollback needs the privilege %s, which the login lacks; grant it, or "
+                        "give up the rollback with --irreversible",
+                        p.missing);
+        dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", lack);
         /* A login that only reads can still show the plan. */
         if (!p.is_in_doubt && may_here(p.s, p.login, range->mask != NULL ? "update" : "remove")) {
-            rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, check->warning);
+            rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
         }
     }
     if (rc == DR_OK && range->mask != NULL && !check->is_erased) {

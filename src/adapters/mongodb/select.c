@@ -6,6 +6,7 @@
 
 #include "adapters/mongodb/mask_private.h"
 #include "adapters/mongodb/select_private.h"
+#include "data/warning.h"
 
 struct selector {
     struct mongodb_store *s;
@@ -46,9 +47,9 @@ enum dr_code mongodb_scope_note(struct mongodb_scope *c, json_t *text, struct dr
     return append_to(c->facts, "notes", text, err);
 }
 
-enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *text, struct dr_err *err)
+enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning, struct dr_err *err)
 {
-    return append_to(c->facts, "warnings", text, err);
+    return append_to(c->facts, "warnings", warning, err);
 }
 
 enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struct dr_err *err)
@@ -77,7 +78,7 @@ enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, str
     if (!is_policy(c->job)) {
         return dr_fail(err, why.code, "%s", why.msg);
     }
-    return mongodb_scope_warn(c, json_string(why.msg), err);
+    return mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_FOUND, json_string(why.msg)), err);
 }
 
 /* An array matches if one element does, which says nothing about the document as a whole. */
@@ -238,7 +239,9 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     }
     if (!c->is_there && is_policy(w->job)) { /* the first write creates it */
         json_t *facts =
-            json_pack("{s:[s+]}", "warnings", ns, " does not exist yet; check the name");
+            json_pack("{s:[o]}", "warnings",
+                      dr_warning_json(DR_WARN_NOT_FOUND,
+                                      json_sprintf("%s does not exist yet; check the name", ns)));
         w->fitting++;
         return dr_json_set(w->facts, name, facts, err);
     }

@@ -46,7 +46,8 @@ struct mongodb_scope {
     bool is_misfit;        /* the tenant's value cannot have the type of its field */
 };
 /* Takes `text`. */
-DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *text, struct dr_err *err);
+DR_MUST enum dr_code mongodb_scope_warn(struct mongodb_scope *c, json_t *warning,
+                                        struct dr_err *err);
 /* That of s->coll, or NULL. A sharded collection is always compared exactly, and so has none. */
 DR_MUST enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out,
                                             struct dr_err *err);
@@ -125,10 +126,10 @@ DR_MUST enum dr_code mongodb_newest_keeps(struct mongodb_store *s, struct mongod
 void mongodb_newest_destroy(struct mongodb_newest *n);
 
 /* ---- survey_expr.c ---- */
-/* Adds to `warning` how many matches lack a field that the query's $expr reads. */
+/* Adds to `warnings` how many matches lack a field that the query's $expr reads. */
 DR_MUST enum dr_code mongodb_warn_of_missing(struct mongodb_store *s,
                                              const struct mongodb_count_wish *wish,
-                                             struct dr_str *warning, struct dr_err *err);
+                                             struct dr_warnings *warnings, struct dr_err *err);
 
 /* ---- gridfs.c ---- */
 /* If `name` ends with `suffix`, writes it with `other` in that place. */

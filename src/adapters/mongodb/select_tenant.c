@@ -9,6 +9,7 @@
 
 #include "adapters/mongodb/select_private.h"
 #include "base/json_build.h"
+#include "data/warning.h"
 
 /* "042" and "+42" are only text. */
 static bool read_integer(const char *text, json_int_t *out)
@@ -76,7 +77,7 @@ enum dr_code mongodb_warn_of_spellings(struct mongodb_scope *c, const struct mon
         json_t *text = json_sprintf("the collation of %s ignores case or other differences, so a "
                                     "tenant's value also selects other spellings",
                                     c->s->coll.ns);
-        return mongodb_scope_warn(c, text, err);
+        return mongodb_scope_warn(c, dr_warning_json(DR_WARN_SELECTS_MORE, text), err);
     }
     return DR_OK;
 }

@@ -11,6 +11,7 @@
 #include "adapters/mongodb/select_private.h"
 #include "adapters/mongodb/series_private.h"
 #include "base/array.h"
+#include "data/warning.h"
 
 enum { COLLECTIONS_MAX = 20000 };
 
@@ -37,7 +38,7 @@ struct work {
     uint64_t storage_bytes;   /* of the collection at hand, with its indexes */
     json_t *completed;        /* {collection: {SHARD: time}} */
     json_t *collections;      /* of extra */
-    struct dr_str unreadable; /* pending warning about shards with unreadable health */
+    struct dr_str unreadable; /* the warning about shards with unreadable health */
     struct listed *listed;    /* entries of listCollections, by name */
     uint32_t listed_count;
     size_t listed_room;
@@ -210,22 +211,15 @@ static enum dr_code read_stats(struct work *w, uint64_t *rows, uint64_t *bytes, 
     return rc;
 }
 
-static void add_warning(struct dr_str *warning, const char *text)
-{
-    if (text != NULL && text[0] != '\0') {
-        dr_str_add(warning, warning->len > 0 ? "; " : "");
-        dr_str_add(warning, text);
-    }
-}
-
-static void warn_of_estimate(const struct mongodb_use *use, struct dr_str *warning)
+static void warn_of_estimate(const struct mongodb_use *use, struct dr_warnings *warnings)
 {
     char hits[32], sampled[32];
     if (use->sampled > 0) {
-        add_warning(warning, "the number is an estimate, since counting would take long: ");
-        dr_str_addf(warning, "%s of %s sampled documents match",
-                    dr_human_count(use->hits, hits, sizeof hits),
-                    dr_human_count(use->sampled, sampled, sizeof sampled));
+        dr_warn(warnings, DR_WARN_ESTIMATED,
+                "the number is an estimate, since counting would take long: %s of %s sampled "
+                "documents match",
+                dr_human_count(use->hits, hits, sizeof hits),
+                dr_human_count(use->sampled, sampled, sizeof sampled));
     }
 }
 
@@ -267,7 +261,7 @@ static void sum_chunks(struct dr_collection *to)
 }
 
 static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, bool has_collation,
-                                 struct dr_collection *to, struct dr_str *warning,
+                                 struct dr_collection *to, struct dr_warnings *warnings,
                                  struct dr_err *err)
 {
     struct mongodb_coll *c = &w->s->coll;
@@ -282,9 +276,10 @@ static enum dr_code fill_sharded(struct work *w, const struct mongodb_use *use, 
     for (uint32_t i = 0; i < c->key_count; i++) {
         to->key[i] = dr_arena_strdup(w->survey->arena, c->key[i]);
     }
-    DR_TRY(mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warning, err));
+    DR_TRY(mongodb_survey_chunks(w->s, &wish, w->survey->arena, to, warnings, err));
     if (w->may_drop && to->chunk_count > MONGODB_PLACED_CHUNKS_MAX) {
-        add_warning(warning, "it has too many chunks for a rollback to restore chunks and zones");
+        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO,
+                "it has too many chunks for a rollback to restore chunks and zones");
     }
     if (use == NULL) {
         sum_chunks(to);
@@ -344,14 +339,15 @@ static enum dr_code fit_query(struct work *w, struct dr_collection *to, struct d
 
 static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t *indexes,
                               struct mongodb_use *use, struct dr_collection *to,
-                              struct dr_str *warning, struct dr_err *err)
+                              struct dr_warnings *warnings, struct dr_err *err)
 {
     bson_t options;
     struct dr_err own = {0};
     bool has_collation =
         mongodb_document(listed, "options", &options) && bson_has_field(&options, "collation");
     if (read_stats(w, &to->rows_total, &to->bytes_total, &own) != DR_OK) {
-        add_warning(warning, own.msg); /* the job can run without a total */
+        dr_warn(warnings, DR_WARN_COUNT_FAILED, "%s",
+                own.msg); /* the job can run without a total */
     }
     if (w->query != NULL || w->selection != NULL) {
         DR_TRY(fit_query(w, to, err));
@@ -369,8 +365,8 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
         if (to->is_counted) {
             DR_TRY(mongodb_check_total(w->s, use->matched, &to->rows_total, err));
         }
-        warn_of_estimate(use, warning);
-        DR_TRY(mongodb_warn_of_missing(w->s, &wish, warning, err));
+        warn_of_estimate(use, warnings);
+        DR_TRY(mongodb_warn_of_missing(w->s, &wish, warnings, err));
     }
     if (use->depends_on_collation) {
         to->filter_error = "drover compares text exactly in a sharded collection, but the filter "
@@ -385,7 +381,7 @@ static enum dr_code fill_rows(struct work *w, const bson_t *listed, const bson_t
                                          w->may_scan, use, to, err));
     }
     DR_TRY(w->s->coll.kind == MONGODB_SHARDED
-               ? fill_sharded(w, chosen, has_collation, to, warning, err)
+               ? fill_sharded(w, chosen, has_collation, to, warnings, err)
                : fill_unsharded(w, chosen, to, err));
     to->rows_matched = chosen == NULL ? to->rows_total : chosen->matched;
     to->rows_total = to->rows_total < to->rows_matched ? to->rows_matched : to->rows_total;
@@ -445,13 +441,14 @@ static enum dr_code fill_texts(struct work *w, const bson_t *listed, const bson_
 
 static enum dr_code fill_contents(struct work *w, const bson_t *listed, bson_t *indexes,
                                   struct mongodb_use *use, struct dr_collection *to,
-                                  struct dr_str *warning, struct dr_err *err)
+                                  struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_TRY(mongodb_read_indexes(w->s, indexes, err));
-    DR_TRY(fill_rows(w, listed, indexes, use, to, warning, err));
+    DR_TRY(fill_rows(w, listed, indexes, use, to, warnings, err));
     DR_TRY(fill_indexes(w, indexes, to, err));
-    add_warning(warning, dr_str_text(&w->unreadable));
-    dr_str_clear(&w->unreadable);
+    if (w->unreadable.len > 0) {
+        dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED, "%s", w->unreadable.data);
+    }
     return fill_texts(w, listed, indexes, to, err);
 }
 
@@ -461,7 +458,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     struct mongodb_store *s = w->s;
     struct dr_arena *a = w->survey->arena;
     struct mongodb_use use = {0};
-    DR_AUTO(str) struct dr_str warning = {0};
+    struct dr_warnings *warnings = dr_warnings_create(a);
     DR_AUTO(document) bson_t indexes = BSON_INITIALIZER;
     bool is_series = s->coll.kind == MONGODB_TIMESERIES && w->takes_series &&
                      mongodb_dialect(s)->deletes_from_time_series;
@@ -473,7 +470,7 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
                                  .is_system = s->coll.kind == MONGODB_SYSTEM};
     to->name = dr_arena_strdup(a, s->coll.ns);
     if (has_documents) {
-        DR_TRY(fill_contents(w, listed, &indexes, &use, to, &warning, err));
+        DR_TRY(fill_contents(w, listed, &indexes, &use, to, warnings, err));
     }
     const char *not_why = is_series ? NULL : why_not(s, &indexes);
     DR_TRY(
@@ -481,12 +478,10 @@ static enum dr_code survey_one(struct work *w, const bson_t *listed, struct dr_c
     if (has_documents) {
         DR_TRY(add_remains(w, &indexes, err));
     }
-    if (s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
-        add_warning(&warning, not_why);
+    if (not_why != NULL && s->coll.kind != MONGODB_VIEW && s->coll.kind != MONGODB_SYSTEM) {
+        dr_warn(warnings, DR_WARN_ITEMS_STAY, "%s", not_why);
     }
-    if (warning.len > 0) {
-        to->warning = dr_arena_strdup(a, dr_str_text(&warning));
-    }
+    to->warnings = warnings;
     return DR_OK;
 }
 

@@ -7,6 +7,7 @@
 
 #include "adapters/mongodb/survey_private.h"
 #include "base/array.h"
+#include "data/warning.h"
 
 enum {
     CHUNKS_MAX = 10 * 1000 * 1000,
@@ -142,24 +143,22 @@ static enum dr_code ask_sizes(struct table *t, struct dr_err *err)
     return DR_OK;
 }
 
-static void warn(const struct table *t, struct dr_str *warning)
+static void warn(const struct table *t, struct dr_warnings *warnings)
 {
-    const char *between = warning->len > 0 ? "; " : "";
     if (t->unknown > 0) {
-        dr_str_addf(warning,
-                    "%ssizes of %" PRIu64 " of %" PRIu64
-                    " chunks are unknown, but they are deleted too (%s)",
-                    between, t->unknown, t->count, t->reason);
-        between = "; ";
+        dr_warn(warnings, DR_WARN_ESTIMATED,
+                "sizes of %" PRIu64 " of %" PRIu64
+                " chunks are unknown, but they are deleted too (%s)",
+                t->unknown, t->count, t->reason);
     }
     if (t->jumbo > 0) {
-        dr_str_addf(warning, "%s%" PRIu64 " jumbo chunks: they stay flagged after they are emptied",
-                    between, t->jumbo);
+        dr_warn(warnings, DR_WARN_REMARK,
+                "%" PRIu64 " jumbo chunks: they stay flagged after they are emptied", t->jumbo);
     }
 }
 
-static enum dr_code read_chunks(struct table *t, struct dr_collection *to, struct dr_str *warning,
-                                struct dr_err *err)
+static enum dr_code read_chunks(struct table *t, struct dr_collection *to,
+                                struct dr_warnings *warnings, struct dr_err *err)
 {
     static const struct dr_bound open = {0};
     DR_TRY(mongodb_chunks(t->s, &open, &open, take_chunk, t, err));
@@ -170,16 +169,16 @@ static enum dr_code read_chunks(struct table *t, struct dr_collection *to, struc
         to->chunk = dr_arena_memdup(t->a, t->chunk, t->count * sizeof *t->chunk);
         to->chunk_count = t->count;
     }
-    warn(t, warning);
+    warn(t, warnings);
     return DR_OK;
 }
 
 enum dr_code mongodb_survey_chunks(struct mongodb_store *s, const struct mongodb_chunk_wish *wish,
                                    struct dr_arena *a, struct dr_collection *to,
-                                   struct dr_str *warning, struct dr_err *err)
+                                   struct dr_warnings *warnings, struct dr_err *err)
 {
     struct table t = {.s = s, .wish = wish, .a = a};
-    enum dr_code rc = read_chunks(&t, to, warning, err);
+    enum dr_code rc = read_chunks(&t, to, warnings, err);
     dr_free(t.chunk);
     return rc;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/mongodb/select_private.h"
+#include "data/warning.h"
 
 enum { FIELDS_MAX = 8, DEPTH_MAX = 64 };
 
@@ -43,7 +44,7 @@ static void find_paths(bson_iter_t *it, bool is_in_expr, unsigned depth, struct 
 }
 
 enum dr_code mongodb_warn_of_missing(struct mongodb_store *s, const struct mongodb_count_wish *wish,
-                                     struct dr_str *warning, struct dr_err *err)
+                                     struct dr_warnings *warnings, struct dr_err *err)
 {
     struct fields f = {0};
     bson_iter_t it;
@@ -60,12 +61,11 @@ enum dr_code mongodb_warn_of_missing(struct mongodb_store *s, const struct mongo
         lacking.query = query;
         DR_TRY(mongodb_use_choose(s, &lacking, &use, err));
         if (use.matched > 0) {
-            dr_str_addf(
-                warning,
-                "%s$expr also selects documents that lack %s: %s%s; require {$exists: true} "
-                "to keep them",
-                warning->len > 0 ? "; " : "", f.name[i], use.sampled > 0 ? "about " : "",
-                dr_human_count(use.matched, number, sizeof number));
+            dr_warn(warnings, DR_WARN_SELECTS_MORE,
+                    "$expr also selects documents that lack %s: %s%s; require {$exists: true} "
+                    "to keep them",
+                    f.name[i], use.sampled > 0 ? "about " : "",
+                    dr_human_count(use.matched, number, sizeof number));
         }
     }
     return DR_OK;

@@ -147,11 +147,11 @@ struct mongodb_chunk_wish {
     bool wants_sizes; /* ask for each chunk's documents and bytes */
     bool is_patient;  /* however long that takes */
 };
-/* Fills chunk[] for s->coll, which is sharded. Unknown sizes are reported in `warning`. */
+/* Fills chunk[] for s->coll, which is sharded. Unknown sizes are reported in `warnings`. */
 DR_MUST enum dr_code mongodb_survey_chunks(struct mongodb_store *s,
                                            const struct mongodb_chunk_wish *wish,
                                            struct dr_arena *a, struct dr_collection *to,
-                                           struct dr_str *warning, struct dr_err *err);
+                                           struct dr_warnings *warnings, struct dr_err *err);
 
 /* ---- publish.c ---- */
 /* Add to `out`, by collection, what the status documents call completed: {SHARD: time}. Nothing

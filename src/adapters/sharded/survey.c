@@ -191,7 +191,7 @@ static enum dr_code rehearse_shards(struct sharded_store *s, const struct dr_ran
     DR_TRY(sharded_begin(s, range->collection, err));
     for (uint32_t i = 0; i < sharded_count(s) && check->rehearsed == 0; i++) {
         struct sharded_copy copy;
-        check->obstacle[0] = check->warning[0] = '\0';
+        check->obstacle[0] = '\0';
         DR_TRY(sharded_open(s, i, 0, range, &copy, err));
         DR_TRY(dr_store_check_undo(copy.node->store, &copy.range, check, err));
     }

@@ -5,6 +5,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/words.h"
+#include "data/warning.h"
 
 /* Encodes the command that creates the table. */
 static void add_table(const struct sql_store_table *t, const char *statement, struct dr_str *out)
@@ -151,13 +152,12 @@ static const char *join(struct dr_sql_script *x, struct dr_sql_rows rows, uint32
 }
 
 static void create_postgres(struct dr_sql_script *x, const struct sql_store_table *t,
-                            struct dr_str *out, struct dr_str *warning)
+                            struct dr_str *out, struct dr_warnings *warnings)
 {
     static const char next_line[] = ",\n    ";
     const char *oddity = join(x, ask(x, t, odd_sql), 0, "");
     if (oddity[0] != '\0') {
-        dr_str_addf(warning, "%sit could not be made again exactly: %s",
-                    warning->len > 0 ? "; " : "", oddity);
+        dr_warn(warnings, DR_WARN_REMARK, "it could not be made again exactly: %s", oddity);
         return;
     }
     const struct dr_sql_rows sequences = ask(x, t, sequence_sql);
@@ -179,13 +179,13 @@ static void create_postgres(struct dr_sql_script *x, const struct sql_store_tabl
 }
 
 enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_table *t,
-                                   struct dr_arena *a, const char **out, struct dr_str *warning,
-                                   struct dr_err *err)
+                                   struct dr_arena *a, const char **out,
+                                   struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     DR_AUTO(str) struct dr_str text = {0};
     if (s->is_pg) {
-        create_postgres(&x, t, &text, warning);
+        create_postgres(&x, t, &text, warnings);
     } else {
         create_mariadb(&x, t, &text);
     }

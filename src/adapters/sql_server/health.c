@@ -7,6 +7,7 @@
 #include <text/adapters/sql_server/standby_lag.sql.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "data/warning.h"
 #include "obs/log.h"
 #include "sql/db/sqldb_url.h"
 
@@ -310,7 +311,7 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
     return out->is_ok && s->holds_back > 0 ? sql_store_read_clients(s, out, err) : DR_OK;
 }
 
-void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning)
+void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings)
 {
     static const struct {
         enum sql_store_brake brake;
@@ -325,7 +326,7 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning)
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if ((s->blind & all[i].brake) != 0) {
-            sql_store_warn(warning, all[i].text);
+            dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED, "%s", all[i].text);
         }
     }
 }

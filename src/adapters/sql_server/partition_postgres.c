@@ -250,9 +250,9 @@ static void check_subscribers(struct dr_partition *p, const char *parent)
     const struct dr_sql_rows name =
         partition_ask(p, "SELECT n[1], n[2] FROM parse_ident(?::text) n", member(p, "id"), NULL);
     if (dr_sql_ok(&p->x)) {
-        p->x.rc = dr_dest_check_subscribers(p->store->db, dr_sql_cell(&name, 0, 0),
-                                            dr_sql_cell(&name, 0, 1), parent, p->x.arena,
-                                            &(const char *){NULL}, p->x.err);
+        p->x.rc =
+            dr_dest_check_subscribers(p->store->db, dr_sql_cell(&name, 0, 0),
+                                      dr_sql_cell(&name, 0, 1), parent, p->x.arena, NULL, p->x.err);
     }
 }
 

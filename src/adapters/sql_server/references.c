@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "data/warning.h"
 #include "sql/text/sqltext.h"
 
 /* An expression that reads the table may select more after each pass ("has no replies"), so it
@@ -65,22 +66,22 @@ void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_
 
 /* ---- the survey ---- */
 
-static void warn_of_child(const struct sql_store_child *child, struct dr_str *warning)
+static void warn_of_child(const struct sql_store_child *child, struct dr_warnings *warnings)
 {
     if (!child->is_readable) {
-        sql_store_warn(warning, child->name);
-        dr_str_add(warning, " refers to it, and this user cannot read all of that table");
+        dr_warn(warnings, DR_WARN_MISSING_PRIVILEGE,
+                "%s refers to it, and this user cannot read all of that table", child->name);
     } else if (!child->is_indexed) {
-        sql_store_warn(warning, "deleting one row reads all of ");
-        dr_str_addf(warning, "%s: first run CREATE INDEX CONCURRENTLY ON %s (%s)", child->name,
-                    child->quoted, child->columns);
+        dr_warn(warnings, DR_WARN_CHILD_NEEDS_INDEX,
+                "deleting one row reads all of %s: first run CREATE INDEX CONCURRENTLY ON %s (%s)",
+                child->name, child->quoted, child->columns);
     }
 }
 
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
                                          struct dr_collection *c, struct dr_arena *a,
-                                         struct dr_sql_references *out, struct dr_str *warning,
-                                         struct dr_err *err)
+                                         struct dr_sql_references *out,
+                                         struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str names = {0};
     bool is_first = true;
@@ -94,7 +95,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
     }
     for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
         const struct sql_store_child *child = &w->table->child[i];
-        warn_of_child(child, warning);
+        warn_of_child(child, warnings);
         if (child->is_self || !can_check(w, child)) {
             continue;
         }
@@ -110,8 +111,8 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
         c->referenced = sql_store_probe_referenced(s, w);
     }
     if (has_timed_out) {
-        sql_store_warn(warning,
-                       "rows that other tables refer to stay; they could not be counted in time");
+        dr_warn(warnings, DR_WARN_REFERENCED_ROWS,
+                "rows that other tables refer to stay; they could not be counted in time");
     }
     *out = (struct dr_sql_references){.tables = dr_arena_strdup(a, dr_str_text(&names)),
                                       .rows = (uint64_t)rows,

@@ -325,8 +325,8 @@ void sql_store_add_unreferenced(struct dr_sql_script *q, const struct sql_store_
 /* How many selected rows other tables refer to. Texts go into `a`. */
 enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_store_walk *w,
                                          struct dr_collection *c, struct dr_arena *a,
-                                         struct dr_sql_references *out, struct dr_str *warning,
-                                         struct dr_err *err);
+                                         struct dr_sql_references *out,
+                                         struct dr_warnings *warnings, struct dr_err *err);
 
 /* ---- rows.c: identities and encoded rows ---- */
 /* A row is encoded as sql/rows/rows.h says. A key is the values of its columns as plain SQL reads
@@ -498,11 +498,10 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
                               struct dr_survey *survey, struct dr_err *err);
 enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_survey *survey,
                                    struct dr_err *err);
-/* Facts of one table into a zeroed collection; `warning` collects what a person should know. */
+/* Facts of one table into a zeroed collection. */
 enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
                                 struct dr_arena *a, struct dr_collection *out,
-                                struct dr_str *warning, struct dr_err *err);
-void sql_store_warn(struct dr_str *warning, const char *text);
+                                struct dr_warnings *warnings, struct dr_err *err);
 struct sql_store_explained {
     char plan[160];
     bool uses_index;
@@ -531,8 +530,8 @@ enum dr_code sql_store_explain(struct sql_store *s, const struct sql_store_walk 
                                struct dr_err *err);
 /* Sets *out to NULL and adds a warning if the table cannot be recreated exactly. */
 enum dr_code sql_store_create_text(struct sql_store *s, const struct sql_store_table *t,
-                                   struct dr_arena *a, const char **out, struct dr_str *warning,
-                                   struct dr_err *err);
+                                   struct dr_arena *a, const char **out,
+                                   struct dr_warnings *warnings, struct dr_err *err);
 
 /* ---- partition_*.c ---- */
 extern const struct dr_partition_ops sql_store_partition_ops;
@@ -586,4 +585,4 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
                               struct dr_err *err);
 /* Sets has_clients and cleans_up_later in a good reading, which may then expire sooner. */
 enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
-void sql_store_add_blind(const struct sql_store *s, struct dr_str *warning);
+void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings);

@@ -6,16 +6,10 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "store/filter_fit.h"
 
-enum { WARNING_BYTES_MAX = 4096, BYTES_STEP = 1 << 20 };
-
-void sql_store_warn(struct dr_str *warning, const char *text)
-{
-    if (warning->len <= WARNING_BYTES_MAX) {
-        dr_str_addf(warning, "%s%s", warning->len > 0 ? "; " : "", text);
-    }
-}
+enum { BYTES_STEP = 1 << 20 };
 
 /* ---- one table ---- */
 
@@ -36,24 +30,25 @@ static void copy_indexes(const struct sql_store_table *t, struct dr_arena *a,
     out->index_count = t->index_count;
 }
 
-static void warn_of_table(const struct sql_store_table *t, struct dr_str *warning)
+static void warn_of_table(const struct sql_store_table *t, struct dr_warnings *warnings)
 {
     if (t->key_count == 0 && t->by_enum == NULL && !t->is_view) {
-        sql_store_warn(warning, "has no usable key: its rows can only be deleted one at a time");
+        dr_warn(warnings, DR_WARN_SLOW,
+                "has no usable key: its rows can only be deleted one at a time");
     }
     if (t->described->is_versioned) {
-        sql_store_warn(warning,
-                       "keeps the history of its rows itself: what is deleted stays there");
+        dr_warn(warnings, DR_WARN_ITEMS_STAY,
+                "keeps the history of its rows itself: what is deleted stays there");
     }
     if (t->described->may_hide_rows && t->described->sight == DR_SEES_ALL) {
-        sql_store_warn(warning,
-                       "has row security: rows that this login may only read block the run");
+        dr_warn(warnings, DR_WARN_ROW_SECURITY,
+                "has row security: rows that this login may only read block the run");
     }
 }
 
 enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, bool may_drop,
                                 struct dr_arena *a, struct dr_collection *out,
-                                struct dr_str *warning, struct dr_err *err)
+                                struct dr_warnings *warnings, struct dr_err *err)
 {
     struct dr_chunk *chunk = dr_arena_alloc(a, sizeof *chunk);
     out->name = dr_arena_strdup(a, t->shown);
@@ -74,7 +69,7 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
     if (t->legal.refusal != NULL) {
         out->refusal = dr_arena_strdup(a, t->legal.refusal);
     }
-    warn_of_table(t, warning);
+    warn_of_table(t, warnings);
     out->shard_of =
         t->described->shard_of == NULL ? NULL : dr_arena_strdup(a, t->described->shard_of);
     copy_indexes(t, a, out);
@@ -93,12 +88,12 @@ enum dr_code sql_store_describe(struct sql_store *s, struct sql_store_table *t, 
 /* ---- counting ---- */
 
 /* A failing count is a warning: the table can still be worked on. */
-static enum dr_code soften(enum dr_code rc, struct dr_str *warning, struct dr_err *err)
+static enum dr_code soften(enum dr_code rc, struct dr_warnings *warnings, struct dr_err *err)
 {
     if (rc == DR_OK || rc == DR_NOMEM) {
         return rc;
     }
-    sql_store_warn(warning, err->msg);
+    dr_warn(warnings, DR_WARN_COUNT_FAILED, "%s", err->msg);
     dr_err_clear(err);
     return DR_OK;
 }
@@ -174,7 +169,7 @@ static enum dr_code fit_filter(struct sql_store *s, const struct sql_store_table
 
 static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, struct dr_arena *a,
                                const struct dr_filter *filter, struct dr_collection *c,
-                               struct dr_str *warning, struct dr_err *err)
+                               struct dr_warnings *warnings, struct dr_err *err)
 {
     struct dr_chunk *chunk = (struct dr_chunk *)c->chunk;
     const char *missing = missing_field(t, filter);
@@ -185,12 +180,12 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
         filter != NULL && missing == NULL ? sql_store_filter_check(t, filter, err) : DR_OK;
     if (rc != DR_OK) {
         c->selected = DR_EXTENT_UNKNOWN;
-        return soften(rc, warning, err);
+        return soften(rc, warnings, err);
     }
     rc = count_table(s, t, NULL, &c->rows_total, err);
     c->rows_matched = c->rows_total;
     if (missing != NULL) {
-        dr_str_addf(warning, "%shas no field \"%s\"", warning->len > 0 ? "; " : "", missing);
+        dr_warn(warnings, DR_WARN_NOT_FOUND, "has no field \"%s\"", missing);
         c->rows_matched = 0;
     } else if (rc == DR_OK && filter != NULL) {
         rc = count_table(s, t, c->filter, &c->rows_matched, err);
@@ -208,7 +203,7 @@ static enum dr_code count_rows(struct sql_store *s, struct sql_store_table *t, s
     c->is_counted = rc == DR_OK;
     chunk->is_rows_known = rc == DR_OK;
     chunk->rows = c->rows_matched;
-    return soften(rc, warning, err);
+    return soften(rc, warnings, err);
 }
 
 /* ---- a database ---- */
@@ -244,7 +239,7 @@ static const char **list_tables(struct dr_sql_script *x, const char *schema, siz
 /* Without a filter all rows go, whether they have children or not. */
 static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table *t,
                                      struct dr_arena *a, const struct dr_filter *filter,
-                                     struct dr_collection *c, struct dr_str *warning,
+                                     struct dr_collection *c, struct dr_warnings *warnings,
                                      struct dr_err *err)
 {
     struct sql_store_walk w = {.table = t->by_enum != NULL ? t->by_enum : t,
@@ -255,30 +250,30 @@ static enum dr_code survey_relatives(struct sql_store *s, struct sql_store_table
     c->keeps_parents = c->keeps_parents && filter != NULL;
     const bool was_probed = c->selected == DR_EXTENT_PART || c->selected == DR_EXTENT_ALL;
     if (rc == DR_OK && w.checks_references && (c->rows_matched > 0 || was_probed)) {
-        rc = sql_store_survey_references(s, &w, c, a, &references, warning, err);
+        rc = sql_store_survey_references(s, &w, c, a, &references, warnings, err);
         c->rows_referenced = references.rows;
     }
-    return soften(rc, warning, err);
+    return soften(rc, warnings, err);
 }
 
 static enum dr_code examine_table(struct sql_store *s, const char *name,
                                   const struct dr_filter *filter, struct dr_survey *survey,
-                                  struct dr_collection *c, struct dr_str *warning,
+                                  struct dr_collection *c, struct dr_warnings *warnings,
                                   struct dr_err *err)
 {
     struct sql_store_table *t = NULL;
     sql_store_table_forget(s, name);
     DR_TRY(sql_store_table_get(s, name, &t, err));
-    DR_TRY(sql_store_describe(s, t, true, survey->arena, c, warning, err));
+    DR_TRY(sql_store_describe(s, t, true, survey->arena, c, warnings, err));
     if (t->is_view) {
         return DR_OK;
     }
     if (!t->is_system && survey->only == NULL) {
-        DR_TRY(sql_store_create_text(s, t, survey->arena, &c->create_text, warning, err));
+        DR_TRY(sql_store_create_text(s, t, survey->arena, &c->create_text, warnings, err));
     }
-    DR_TRY(count_rows(s, t, survey->arena, filter, c, warning, err));
+    DR_TRY(count_rows(s, t, survey->arena, filter, c, warnings, err));
     return c->missing_field == NULL && c->filter_error == NULL
-               ? survey_relatives(s, t, survey->arena, filter, c, warning, err)
+               ? survey_relatives(s, t, survey->arena, filter, c, warnings, err)
                : DR_OK;
 }
 
@@ -300,11 +295,11 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
         if (survey->only != NULL && strcmp(name[i] + strlen(database) + 1, survey->only) != 0) {
             continue;
         }
-        DR_AUTO(str) struct dr_str warning = {0};
+        struct dr_warnings *warnings = dr_warnings_create(survey->arena);
         struct dr_collection *c = &survey->collection[survey->collection_count];
         *c = (struct dr_collection){0};
-        const enum dr_code rc = examine_table(s, name[i], filter, survey, c, &warning, err);
-        sql_store_add_blind(s, &warning);
+        const enum dr_code rc = examine_table(s, name[i], filter, survey, c, warnings, err);
+        sql_store_add_blind(s, warnings);
         if (rc == DR_NOT_FOUND) { /* dropped while we looked */
             dr_err_clear(err);
             continue;
@@ -313,7 +308,7 @@ enum dr_code sql_store_survey(void *impl, const char *database, const struct dr_
             dr_wrap(err, "table %s", name[i]);
             return rc;
         }
-        c->warning = warning.len > 0 ? dr_arena_strdup(survey->arena, warning.data) : c->warning;
+        c->warnings = warnings;
         survey->collection_count++;
     }
     return DR_OK;

@@ -6,6 +6,7 @@
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
 #include "sql/walk/tree.h"
@@ -206,7 +207,7 @@ struct facts {
     struct end first, last;
     struct sql_store_explained explained;
     struct dr_str advice;
-    struct dr_str warning;
+    struct dr_warnings *warnings;
     json_t *moment;    /* NULL without an expression */
     bool serves;       /* the walked index narrows what the expression selects */
     bool has_own_last; /* the job gives the last key */
@@ -239,9 +240,7 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     out->is_unique = f->is_unique;
     out->uses_index = f->explained.uses_index;
     out->serves = f->serves;
-    if (f->warning.len > 0) {
-        survey->collection->warning = dr_arena_strdup(a, f->warning.data);
-    }
+    survey->collection->warnings = f->warnings;
     DR_AUTO(json)
     json_t *stored = json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", list_values(&f->last),
                                "moment", f->moment);
@@ -305,9 +304,9 @@ static enum dr_code count_rows(struct sql_store *s, struct facts *f,
     chosen.spec.last.parts = f->has_own_last ? chosen.spec.last.parts : 0;
     const enum dr_code rc = sql_store_count_selected(s, &chosen, x, c, err);
     if (rc == DR_UNREACHABLE || rc == DR_BUSY) { /* the count timed out */
-        sql_store_warn(&f->warning,
-                       "the rows could not be counted in time; numbers are estimates. The "
-                       "final verification counts too, so raise read_timeout in the URL");
+        dr_warn(f->warnings, DR_WARN_COUNT_FAILED,
+                "the rows could not be counted in time; numbers are estimates. The "
+                "final verification counts too, so raise read_timeout in the URL");
         dr_err_clear(err);
         sql_store_probe_selected(s, &chosen, c);
         c->rows_matched = f->explained.estimate < 0 ? 0 : (uint64_t)f->explained.estimate;
@@ -513,9 +512,9 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
     DR_TRY(is_key_best || other.listing == NULL ? DR_OK : list_by(f, other.listing, err));
     DR_TRY(forbid_sorting(s, f, c->rows_matched, err));
     if (!f->explained.uses_index && !f->serves) {
-        sql_store_warn(&f->warning,
-                       "the statement does not follow an index: each batch would read or "
-                       "sort the whole table");
+        dr_warn(f->warnings, DR_WARN_SLOW,
+                "the statement does not follow an index: each batch would read or "
+                "sort the whole table");
     }
     return DR_OK;
 }
@@ -548,15 +547,15 @@ static enum dr_code recall_vitals(struct sql_store *s, struct sql_store_vitals *
     return DR_OK;
 }
 
-static enum dr_code warn_of_brake(struct sql_store *s, struct dr_str *warning, struct dr_err *err)
+static enum dr_code warn_of_brake(struct sql_store *s, struct dr_warnings *warnings,
+                                  struct dr_err *err)
 {
     struct sql_store_vitals vitals;
     struct dr_health health;
     DR_TRY(recall_vitals(s, &vitals, err));
     sql_store_judge(&vitals, s, &health);
     if (!health.is_ok) {
-        sql_store_warn(warning, "it will have to wait: ");
-        dr_str_add(warning, health.reason);
+        dr_warn(warnings, DR_WARN_WILL_WAIT, "it will have to wait: %s", health.reason);
     }
     return DR_OK;
 }
@@ -578,7 +577,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     survey->collection_count = 1;
     sql_store_table_forget(s, r.collection);
     DR_TRY(sql_store_walk_plan(s, &r, a, &f->walk, err));
-    DR_TRY(sql_store_describe(s, f->walk.table, spec.drops_table, a, c, &f->warning, err));
+    DR_TRY(sql_store_describe(s, f->walk.table, spec.drops_table, a, c, f->warnings, err));
     survey->database = dr_arena_strdup(a, f->walk.table->schema);
     const enum dr_code rc = survey_walk(s, f, a, c, err);
     hint_at_quotes(rc, spec.written, err);
@@ -586,17 +585,18 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     DR_TRY(sql_store_survey_relatives(s, &f->walk, c, err));
     DR_TRY(sql_store_ask_locking(s, f->walk.table, err));
     if (sql_store_lock_obstacle(f->walk.table) != NULL) {
-        sql_store_warn(&f->warning, sql_store_lock_obstacle(f->walk.table));
+        dr_warn(f->warnings, DR_WARN_MISSING_PRIVILEGE, "%s",
+                sql_store_lock_obstacle(f->walk.table));
     }
     const bool has_where = f->walk.spec.where != NULL;
     survey->sql->may_cascade = f->walk.may_cascade;
     if (!f->walk.may_cascade) {
-        DR_TRY(sql_store_survey_references(s, &f->walk, c, a, &survey->sql->references, &f->warning,
+        DR_TRY(sql_store_survey_references(s, &f->walk, c, a, &survey->sql->references, f->warnings,
                                            err));
         DR_TRY(f->walk.is_tree && has_where ? survey_tree(s, &f->walk, survey, err) : DR_OK);
     }
     if (c->rows_matched > 0 || !c->chunk[0].is_rows_known || !has_where || spec.drops_partitions) {
-        DR_TRY(warn_of_brake(s, &f->warning, err));
+        DR_TRY(warn_of_brake(s, f->warnings, err));
     }
     if (f->walk.spec.drops_partitions && has_where) {
         DR_TRY(sql_store_survey_partitions(s, &f->walk, a, &survey->sql->partitions, err));
@@ -610,7 +610,7 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
                    "the condition selects every row: if that is intended, TRUNCATE or DROP "
                    "is one step instead of many, without undo");
     }
-    sql_store_add_blind(s, &f->warning);
+    sql_store_add_blind(s, f->warnings);
     return report(s, f, survey, err);
 }
 
@@ -623,9 +623,9 @@ enum dr_code sql_store_survey_spec(void *impl, const char *spec, struct dr_surve
     survey->node = dr_arena_memdup(survey->arena, &main_node, sizeof(const char *));
     survey->node_count = 1;
     survey->sql = dr_arena_memdup(survey->arena, &(struct dr_sql_survey){0}, sizeof *survey->sql);
+    f.warnings = dr_warnings_create(survey->arena);
     const enum dr_code rc = gather(s, spec, &f, survey, err);
     dr_str_fini(&f.advice);
-    dr_str_fini(&f.warning);
     json_decref(f.moment);
     return rc;
 }

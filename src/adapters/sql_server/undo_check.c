@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "data/warning.h"
 #include "sql/walk/sight.h"
 
 enum { CHECK_BLOCK_BYTES = 8 * 1024 };
@@ -15,7 +16,6 @@ struct checking {
     struct dr_range range;
     struct dr_undo_check *check;
     struct dr_sql_undo_check_table table;
-    struct dr_str warning;
 };
 
 enum dr_code sql_store_select_restorable(struct sql_store *s, struct sql_store_walk *w,
@@ -112,7 +112,7 @@ static enum dr_code warn_if_met(struct checking *k, find_fn *find, struct dr_err
     DR_TRY(find(&k->table, &condition, err));
     DR_TRY(may_meet(k, "", condition.sql, &is_met, err));
     if (is_met) {
-        sql_store_warn(&k->warning, condition.reason);
+        dr_warn(k->check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", condition.reason);
     }
     return DR_OK;
 }
@@ -128,11 +128,10 @@ static enum dr_code add_warnings(struct checking *k, struct dr_err *err)
     if (is_met && k->range.allows_misfits) {
         dr_copy_text(k->check->misfit, sizeof k->check->misfit, condition.reason);
     } else if (is_met) {
-        sql_store_warn(&k->warning, "some rows may stay and block the run, because ");
-        dr_str_addf(&k->warning, "%s; %s, " DR_SQL_MISFIT_OPTIONS, condition.reason,
-                    condition.remedy);
+        dr_warn(k->check->warnings, DR_WARN_ITEMS_STAY,
+                "some rows may stay and block the run, because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+                condition.reason, condition.remedy);
     }
-    dr_copy_text(k->check->warning, sizeof k->check->warning, dr_str_text(&k->warning));
     return DR_OK;
 }
 
@@ -185,6 +184,5 @@ enum dr_code sql_store_check_undo(void *impl, const struct dr_range *range,
     if (rc != DR_OK) {
         sql_store_table_forget(s, range->collection); /* a retry must see the remedy */
     }
-    dr_str_fini(&k.warning);
     return rc;
 }

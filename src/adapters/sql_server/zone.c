@@ -9,6 +9,7 @@
 #include "adapters/sql_server/sql_private.h"
 #include "base/json_build.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "sql/select/select.h"
 #include "sql/walk/sight.h"
 
@@ -86,21 +87,23 @@ enum dr_code sql_store_fix_moment(struct sql_store *s, struct sql_store_walk *w,
     struct dr_sql_moment m = {.db = s->db,
                               .from = w->table->from,
                               .written = w->spec.written,
-                              .named_zone = w->spec.named_zone};
+                              .named_zone = w->spec.named_zone,
+                              .warnings = dr_warnings_create(a)};
     DR_TRY(dr_sql_moment_fix(&m, a, err));
     w->spec.zone = dr_purge_zone(m.clock.zone);
     w->spec.must_not_sort = false;
     w->spec.last_row.parts = 0;
     w->spec.where = m.fixed;
     *moment_out = dr_sql_clock_to_json(&m.clock, m.fixed);
-    if (m.warning != NULL) {
-        dr_json_put(moment_out, "warning", json_string(m.warning));
-    }
     if (*moment_out == NULL) {
         return dr_fail_text(err);
     }
     DR_TRY(dr_sql_clock_narrow(*moment_out, w->spec.age_where, a, &w->spec.where, err));
-    DR_TRY(dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, err));
+    DR_TRY(
+        dr_sql_sight_note(s->db, w->table->described, m.translated, *moment_out, m.warnings, err));
+    if (dr_warnings_first(m.warnings) != NULL) {
+        DR_TRY(dr_json_set(*moment_out, "warnings", dr_warnings_to_json(m.warnings), err));
+    }
     dr_purge_spec_narrow(&w->spec, a);
     return DR_OK;
 }

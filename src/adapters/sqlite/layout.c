@@ -10,8 +10,9 @@
 #include "adapters/sqlite/fit_private.h"
 #include "base/json.h"
 #include "base/words.h"
+#include "data/warning.h"
 
-enum { NAMES_SHOWN_MAX = 5, WARNING_BYTES_MAX = 2000 };
+enum { NAMES_SHOWN_MAX = 5 };
 
 /* Working state for one collection of the survey. */
 struct listed {
@@ -30,8 +31,7 @@ struct surveyor {
     struct dr_collection *at;
     const char *table;   /* its physical name */
     const char *primary; /* the node whose table is described */
-    struct dr_str warning;
-    bool has_rest; /* a node has rows that the filter does not select */
+    bool has_rest;       /* a node has rows that the filter does not select */
 };
 
 enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, struct dr_arena *a,
@@ -56,14 +56,6 @@ enum dr_code sqlite_hash_column(struct sqlite_store *s, const char *collection, 
 }
 
 /* ---- small helpers ---- */
-
-static void warn(struct surveyor *v, const char *text)
-{
-    if (v->warning.len > WARNING_BYTES_MAX) {
-        return; /* enough has been said */
-    }
-    dr_str_addf(&v->warning, "%s%s", v->warning.len > 0 ? "; " : "", text);
-}
 
 static void make_room(struct surveyor *v, size_t collections)
 {
@@ -169,7 +161,7 @@ static enum dr_code soften(struct surveyor *v, enum dr_code rc, struct dr_err *e
     if (rc != DR_OK && rc != DR_NOMEM) {
         v->at->is_counted = false;
         v->at->selected = v->has_rest ? DR_EXTENT_PART : DR_EXTENT_UNKNOWN;
-        warn(v, err->msg);
+        dr_warn(v->at->warnings, DR_WARN_COUNT_FAILED, "%s", err->msg);
         dr_err_clear(err);
         return DR_OK;
     }
@@ -212,7 +204,8 @@ static enum dr_code warn_of_sorting(struct surveyor *v, const struct sqlite_open
         is_walkable = begins_with_keys(&t->index[i], key, count);
     }
     if (!is_walkable) {
-        warn(v, "no index on its shard key: each batch would read the whole table");
+        dr_warn(v->at->warnings, DR_WARN_SLOW,
+                "no index on its shard key: each batch would read the whole table");
     }
     return DR_OK;
 }
@@ -228,10 +221,11 @@ static enum dr_code describe_table(struct surveyor *v, struct sqlite_node *n,
     v->at->is_system = t->is_virtual || is_of_virtual || begins(v->table, "sqlite_") ||
                        begins(v->table, "drover_");
     if (t->is_virtual || is_of_virtual) {
-        warn(v, "belongs to a virtual table");
+        dr_warn(v->at->warnings, DR_WARN_REMARK, "belongs to a virtual table");
     }
     if (t->id_count == 1 && t->id[0].sql == NULL) {
-        warn(v, "its rows cannot be named: rowid, _rowid_ and oid are columns");
+        dr_warn(v->at->warnings, DR_WARN_ITEMS_STAY,
+                "its rows cannot be named: rowid, _rowid_ and oid are columns");
     }
     copy_indexes(v, t);
     if (v->at->sharding != DR_UNSHARDED) {
@@ -350,8 +344,9 @@ static enum dr_code count_node(struct surveyor *v, struct sqlite_node *n,
                         err));
     DR_TRY(survey_children(v, n, t, err));
     if (v->filter == NULL && is_known && sum < total && t->legal.holds == NULL) {
-        dr_str_addf(&v->warning, "%snode %s holds %" PRIu64 " rows outside its chunks (orphans)",
-                    v->warning.len > 0 ? "; " : "", n->name, total - sum);
+        dr_warn(v->at->warnings, DR_WARN_ITEMS_STAY,
+                "node %s holds %" PRIu64 " rows outside its chunks (orphans)", n->name,
+                total - sum);
     }
     return DR_OK;
 }
@@ -386,8 +381,7 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
     if (is_primary) {
         const char *missing = missing_field(t, v->filter);
         if (missing != NULL) {
-            dr_str_addf(&v->warning, "%shas no field \"%s\"", v->warning.len > 0 ? "; " : "",
-                        missing);
+            dr_warn(v->at->warnings, DR_WARN_NOT_FOUND, "has no field \"%s\"", missing);
             v->at->missing_field = dr_arena_strdup(v->arena, missing);
         }
         DR_TRY(describe_table(v, n, t, err));
@@ -398,7 +392,7 @@ static enum dr_code survey_node(struct surveyor *v, const char *name, struct dr_
 static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
 {
     bool is_spread = v->at->sharding != DR_UNSHARDED;
-    dr_str_clear(&v->warning);
+    v->at->warnings = dr_warnings_create(v->arena);
     v->at->is_counted = true;
     v->has_rest = false;
     if (v->filter != NULL) {
@@ -412,12 +406,9 @@ static enum dr_code survey_collection(struct surveyor *v, struct dr_err *err)
     }
     for (uint64_t i = 0; i + 1 < v->at->chunk_count; i++) {
         if (dr_bound_compare(&v->at->chunk[i].upto, &v->at->chunk[i + 1].from) != 0) {
-            warn(v, "its chunks leave a gap or overlap");
+            dr_warn(v->at->warnings, DR_WARN_NOT_SEARCHED, "its chunks leave a gap or overlap");
             break;
         }
-    }
-    if (v->warning.len > 0) {
-        v->at->warning = dr_arena_strdup(v->arena, dr_str_text(&v->warning));
     }
     return DR_OK;
 }
@@ -616,7 +607,6 @@ static enum dr_code run_survey(struct surveyor *v, struct dr_err *err)
             dr_wrap(err, "collection %s", v->at->name);
         }
     }
-    dr_str_fini(&v->warning);
     return rc;
 }
 

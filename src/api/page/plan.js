@@ -4,8 +4,22 @@ import {facts, figure, h, table} from './dom.js';
 import {capital, count, counted, countedItems, wordsOf} from './format.js';
 import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
-export const scopeFacts = plan => facts((plan?.scope ?? []).map(
-  ({label, text}) => [capital(label), label === 'warning' ? h('strong.warn', text) : text]));
+// A plan that was stored by 0.4.0 or earlier has only texts.
+const warningsOf = plan => plan?.warnings ?? plan?.plan_warnings ?? [
+  ...(plan?.parts ?? []).filter(part => part.warning).map(({collection, warning}) => ({collection, message: warning})),
+  ...(plan?.scope ?? []).filter(line => line.label === 'warning').map(line => ({message: line.text})),
+];
+
+function warningFact({code, collection, message, risk, hint}) {
+  const label = hint && {service: 'Hint', none: 'Note'}[risk];
+  return [label || 'Warning',
+    h(label ? 'span' : 'strong.warn', {'data-warning': code}, collection ? `${collection}: ${message}` : message)];
+}
+
+export const scopeFacts = plan => facts([
+  ...(plan?.scope ?? []).filter(line => line.label !== 'warning').map(({label, text}) => [capital(label), text]),
+  ...warningsOf(plan).map(warningFact),
+]);
 
 export function planSentence(plan) {
   const {does} = wordsOf(plan);
@@ -32,7 +46,7 @@ export function planView(plan) {
   if (!plan.parts) return h('p.muted', 'The plan is encrypted, and its key is gone or not on this daemon.');
   const rows = plan.parts.map(part => [
     h('div.part', part.collection),
-    h('div', capital(part.why || part.strategy), part.warning && h('small.warn', part.warning)),
+    h('div', capital(part.why || part.strategy)),
     count(part.steps),
     count(part.estimated),
   ]);

@@ -16,6 +16,7 @@
 #include "care/policy/policy_private.h"
 #include "engine/job/job.h"
 #include "engine/operation/place.h"
+#include "engine/plan/warnings.h"
 #include "engine/secrecy/secrecy.h"
 
 enum { TRIES_MAX = 5 };
@@ -271,10 +272,10 @@ static dr_wall_ms time_in(const json_t *summary, const char *key)
 }
 
 /* No operation will show them. */
-static void keep_warnings(const json_t *scope, struct outcome *o)
+static void keep_warnings(const json_t *summary, struct outcome *o)
 {
     DR_AUTO(str) struct dr_str lines = {0};
-    dr_plan_print_scope(scope, "warning", &lines);
+    dr_plan_print_warnings(summary, DR_WARNINGS_UNATTENDED, "", &lines);
     (void)snprintf(o->reason, sizeof o->reason, "%s", dr_str_text(&lines));
     for (char *end = o->reason; (end = strchr(end, '\n')) != NULL;) {
         *end = end[1] == '\0' ? '\0' : ' ';
@@ -319,7 +320,7 @@ static enum dr_code plan(const struct dr_policy_runner_config *c, struct dr_prep
     o->oldest_overdue = time_in(summary, "oldest_overdue");
     o->overdue_s = dr_json_get_integer(summary, "overdue_seconds");
     if (o->is_nothing_due) {
-        keep_warnings(json_object_get(summary, "scope"), o);
+        keep_warnings(summary, o);
     }
     return DR_OK;
 }

@@ -21,6 +21,7 @@
 #include "engine/operation/space.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/warnings.h"
 #include "engine/request/paths.h"
 #include "engine/secrecy/secrecy.h"
 #include "obs/log.h"
@@ -60,10 +61,9 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     DR_TRY(dr_logins_record_names(effective, err));
     DR_TRY(dr_request_parse(effective, name, &out->request, err));
     if (dr_logins_have_password(effective)) {
-        dr_request_warn(out->request, err,
-                        "the URL has a password, which a data folder keeps in clear text "
-                        "while it is needed, and shared state never; name the store under "
-                        "\"stores\" in the configuration instead");
+        dr_warn(out->request->warnings, DR_WARN_STORED_PASSWORD,
+                "a data folder keeps the URL's password in clear text; name the store under "
+                "\"stores\" in the configuration instead");
     }
     out->request->planned_at = dr_wall_now();
     return dr_request_guard(out->request, &rules->protect, err);
@@ -169,19 +169,19 @@ static enum dr_code check_commands(struct dr_prepared *p, struct dr_err *err)
 }
 
 /* Under shared state, only the machine that has the files runs such a job (worker/ability.c). */
-static void warn_of_files(struct dr_request *r, struct dr_err *err)
+static void warn_of_files(struct dr_request *r)
 {
     if ((r->kind->runner != NULL && r->kind->runner->needs_folder) ||
         strcmp(r->store_url, DR_SHARDED_URL) == 0) {
-        dr_request_warn(r, err,
-                        "this job keeps records in the data folder, which is not shared; "
-                        "only a drover with this folder can run it or roll it back");
+        dr_warn(r->warnings, DR_WARN_ONLY_THIS_HOST,
+                "this job keeps records in the data folder, which is not shared; "
+                "only a drover with this folder can run it or roll it back");
         return;
     }
     if (dr_url_is_file(r->store_url) || json_object_get(r->json, "log_deleted") != NULL) {
-        dr_request_warn(r, err,
-                        "this job uses files of this host; daemons on other hosts will "
-                        "not run it or roll it back");
+        dr_warn(r->warnings, DR_WARN_ONLY_THIS_HOST,
+                "this job uses files of this host; daemons on other hosts will "
+                "not run it or roll it back");
     }
 }
 
@@ -194,7 +194,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     const struct dr_kind *kind = p->request->kind;
     DR_TRY(kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err));
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
-        warn_of_files(p->request, err);
+        warn_of_files(p->request);
     }
     DR_TRY(open_session(context, p, err));
     enum dr_code rc = run_phase(survey, p, err);
@@ -286,6 +286,8 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
         return NULL;
     }
     (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
+    (void)json_object_set(summary, DR_PLAN_WARNINGS_KEY, json_object_get(summary, "warnings"));
+    (void)json_object_del(summary, "warnings");
     json_t *result = empty_op_json(p);
     int bad = json_object_update_new(result, summary);
     bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));

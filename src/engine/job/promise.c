@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "archive/remote/remote.h"
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 #include "engine/secrecy/secrecy.h"
@@ -23,16 +24,14 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
 {
     struct dr_range range = *part->first_range;
     struct dr_undo_check check = {.is_recreated = part->is_dropped,
+                                  .warnings = part->warnings,
                                   .may_rehearse =
                                       !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
     range.spec = range.is_spec_of_request ? request : range.spec;
     DR_TRY(dr_store_check_undo(store, &range, &check, err));
-    if (check.warning[0] != '\0') {
-        dr_plan_warn(p, part, check.warning);
-    }
     if (check.misfit[0] != '\0') {
-        dr_plan_add_scope(p, "warning", "rows of %s will be misfits in a rollback: %s",
-                          part->collection, check.misfit);
+        dr_warn(p->warnings, DR_WARN_INCOMPLETE_UNDO,
+                "rows of %s will be misfits in a rollback: %s", part->collection, check.misfit);
     }
     if (check.obstacle[0] != '\0' && r->obstacle == NULL) {
         r->obstacle = dr_plan_text(p, "%s: %s", part->collection, check.obstacle);

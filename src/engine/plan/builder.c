@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Collects what a kind adds to a plan. Pure. */
+#include "data/warning.h"
 #include "engine/key.h"
 #include "engine/plan/plan_private.h"
 
@@ -109,8 +110,9 @@ void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct d
     *part = (struct dr_plan_part){.collection = c->name,
                                   .surveyed = c,
                                   .total = c->rows_total,
-                                  .warning = c->warning,
+                                  .warnings = dr_warnings_create(p->arena),
                                   .is_estimate_known = true};
+    dr_warnings_add_all(part->warnings, c->warnings);
     p->part = dr_plan_grow(p, p->part, p->part_count, sizeof(struct dr_plan_part *));
     p->part[p->part_count++] = part;
 }
@@ -122,12 +124,6 @@ void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table)
         p->table = dr_plan_grow(p, p->table, p->table_count, sizeof table);
         p->table[p->table_count++] = table;
     }
-}
-
-void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning)
-{
-    part->warning = part->warning == NULL ? dr_plan_text(p, "%s", warning)
-                                          : dr_plan_text(p, "%s; %s", part->warning, warning);
 }
 
 void dr_plan_hash_keys(struct dr_plan *p)

@@ -49,7 +49,8 @@ struct dr_plan {
     const struct dr_survey *survey;
     json_t *extra; /* the survey's `extra`, parsed; NULL when it has none */
     const char *target;
-    uint32_t can; /* DR_CAN_* of the store */
+    uint32_t can;                 /* DR_CAN_* of the store */
+    struct dr_warnings *warnings; /* about the whole job; each part has its own */
 
     /* Set by the kind, all optional. */
     bool is_upper_bound; /* estimates mean "at most": nothing can be counted beforehand */
@@ -57,6 +58,7 @@ struct dr_plan {
     bool is_atomic; /* a failing step rolls everything back, by commands and without an archive */
     bool is_incomplete;    /* a dry run has found items that would not come back */
     bool is_told_by_scope; /* and by `about`, so the brief form needs no parts */
+    bool is_move;          /* the items go to a history table */
     uint32_t give_up_s;    /* how long a step may fail; 0: for ever */
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
@@ -104,7 +106,6 @@ void dr_plan_undo_after(struct dr_plan *p, int64_t number, int64_t first);
 void dr_plan_add_part(struct dr_plan *p, const struct dr_collection *c, struct dr_plan_part *part);
 /* For the estimate of free space, and for "analyze". The names must live as long as the plan. */
 void dr_plan_add_table(struct dr_plan *p, struct dr_plan_table table);
-void dr_plan_warn(struct dr_plan *p, struct dr_plan_part *part, const char *warning);
 /* Sets `selection` to the job's keys that have DR_KEY_HASHED. */
 void dr_plan_hash_keys(struct dr_plan *p);
 
@@ -132,8 +133,6 @@ DR_MUST enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct 
 
 /* Adds the line "label: text" to what the plan and every confirmation show. */
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...) DR_PRINTF(3, 4);
-/* A warning that a person who is asked to confirm the plan must first accept by name. */
-void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect);
 
 /* Texts that live as long as the plan. Never NULL. */
 const char *dr_plan_text(struct dr_plan *p, const char *fmt, ...) DR_PRINTF(2, 3);

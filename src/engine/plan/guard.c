@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "sql/table/guard.h"
 
@@ -126,10 +127,10 @@ enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_er
                        "set \"allow_row_security\": true if this login has no rows",
                        names);
     }
-    dr_plan_add_scope(p, "warning",
-                      "row security applies to %s: rows that are hidden from this login stay, and "
-                      "rows that it may only read block the run",
-                      names);
+    dr_warn(p->warnings, DR_WARN_ROW_SECURITY,
+            "row security applies to %s: rows that are hidden from this login stay, and "
+            "rows that it may only read block the run",
+            names);
     return DR_OK;
 }
 

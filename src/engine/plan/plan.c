@@ -6,6 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "data/warning.h"
+
 enum { PLAN_BLOCK_BYTES = 16 * 1024 };
 
 static const char *const step_kinds[DR_STEP_KIND_COUNT] = {[DR_STEP_ERASE] = "erase",
@@ -111,6 +113,7 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     p->target = dr_request_target(p->request);
     p->arena = dr_arena_create(PLAN_BLOCK_BYTES);
     p->scope = json_array();
+    p->warnings = dr_warnings_create(p->arena);
     DR_TRY(extra == NULL ? DR_OK : dr_json_parse("survey", extra, strlen(extra), &p->extra, err));
     dr_plan_tell_age(p);
     DR_TRY(p->request->kind->plan(p, err));
@@ -123,7 +126,7 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
         add_analyze(p);
     }
     sum_up(p);
-    dr_plan_finish_scope(p, p->step_count > 0);
+    dr_plan_finish_scope(p);
     DR_TRY(p->part_count > 0 || has_erase_step(p) ? dr_plan_guard_items(p, err) : DR_OK);
     if (p->request->run_time_s > 0 && p->step_count > 0 && (p->is_atomic || !has_erase_step(p))) {
         return dr_fail(err, DR_INPUT, "%s: this job must not end half way; leave out \"run_time\"",
@@ -177,6 +180,15 @@ uint64_t dr_plan_step_count(const struct dr_plan *p)
 uint64_t dr_plan_estimated(const struct dr_plan *p)
 {
     return p->estimated;
+}
+
+uint64_t dr_plan_going(const struct dr_plan *p)
+{
+    uint64_t staying = 0;
+    for (uint32_t i = 0; i < p->part_count; i++) {
+        staying += p->part[i]->staying;
+    }
+    return p->estimated > staying ? p->estimated - staying : 0;
 }
 
 bool dr_plan_is_irreversible(const struct dr_plan *p)

@@ -59,10 +59,11 @@ struct dr_plan_step {
 struct dr_plan_part { /* one collection */
     const char *collection;
     enum dr_strategy strategy;
-    const char *why;     /* why this strategy */
-    const char *warning; /* or NULL */
+    const char *why; /* why this strategy */
+    struct dr_warnings *warnings;
     uint64_t steps;
     uint64_t estimated; /* items to erase */
+    uint64_t staying;   /* those of them that others refer to, and that will stay */
     uint64_t total;     /* items there */
     bool is_estimate_known;
     const struct dr_collection *surveyed;
@@ -82,6 +83,7 @@ void dr_plan_destroy(struct dr_plan *p);
 
 uint64_t dr_plan_step_count(const struct dr_plan *p);
 uint64_t dr_plan_estimated(const struct dr_plan *p);
+uint64_t dr_plan_going(const struct dr_plan *p); /* without the items that are known to stay */
 bool dr_plan_is_irreversible(const struct dr_plan *p);
 int64_t dr_plan_no_return(const struct dr_plan *p); /* first step number without undo; 0: none */
 /* Whether a failed step rolls the whole operation back. */
@@ -108,14 +110,14 @@ DR_MUST enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uin
                                    struct dr_str *out, struct dr_err *err);
 /* Whether the plan only erases items, so that a few lines can say it. */
 bool dr_plan_has_brief(const struct dr_plan *p);
-/* Those lines: what, how many, how long it may take, and the undo. Warnings are never left out. */
+/* Those lines: what, how many, how long it may take, and the undo. Only hints may be left out. */
 void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out);
-/* What the plan selects, when, and what it keeps, in words: [{"label", "text"}]. Borrowed. */
-const json_t *dr_plan_scope(const struct dr_plan *p);
-/* As much of that as the request tells without a survey. Release with json_decref. */
+/* A summary with only "scope" and "warnings", as far as the request tells them without a survey.
+ * Release with json_decref. */
 DR_MUST enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out,
                                               struct dr_err *err);
-/* Prints a scope (may be NULL) as lines of "label: text": all, or those with `only_label`. */
+/* Prints a scope (may be NULL) as lines of "label: text": all, or those with `only_label`.
+ * For its warnings, see warnings.h. */
 void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_str *out);
 /* One line, without its end, for the summary of a plan that has no steps. */
 void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out);

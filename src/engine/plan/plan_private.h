@@ -9,8 +9,15 @@ enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err);
 /* iterate.c: sets the hash and the point of no return. */
 enum dr_code dr_plan_seal(struct dr_plan *p, struct dr_err *err);
 void dr_plan_rewind(struct dr_plan_iter *it);
-/* scope.c: adds the lines that every kind has: moment, start, hold, archive and warnings. */
-void dr_plan_finish_scope(struct dr_plan *p, bool has_work);
+/* scope.c: adds the lines that every kind has: moment, start, hold and archive. */
+void dr_plan_finish_scope(struct dr_plan *p);
+
+/* warnings.c: sets "scope" and "warnings". */
+void plan_put_scope(const struct dr_plan *p, json_t **summary);
+/* Leaves out the last hints and notes beyond `words_max`, and returns their number. The first line,
+ * and an index that the job needs, are always printed. */
+size_t plan_print_warnings(const struct dr_plan *p, size_t words_max, struct dr_str *out);
+size_t plan_count_words(const char *text);
 
 /* age.c: the lines of the scope; "cutoff" and "oldest_overdue". */
 void dr_plan_tell_age(struct dr_plan *p);

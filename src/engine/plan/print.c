@@ -66,9 +66,6 @@ static bool fill_part_row(void *arg, uint64_t row, struct dr_str *cell)
     if (!is_idle) {
         plan_print_line(&cell[6], "    why: ", part->why);
     }
-    if (part->warning != NULL) {
-        plan_print_line(&cell[6], "    warning: ", part->warning);
-    }
     return true;
 }
 
@@ -79,9 +76,6 @@ static bool fill_brief_row(void *arg, uint64_t row, struct dr_str *cell)
     dr_str_add(&cell[0], part->collection);
     plan_print_estimate(l->plan, part->estimated, part->is_estimate_known, &cell[1]);
     dr_print_count(&cell[2], part->total);
-    if (part->warning != NULL) {
-        plan_print_line(&cell[3], "    warning: ", part->warning);
-    }
     return true;
 }
 
@@ -259,6 +253,7 @@ enum dr_code dr_plan_print(const struct dr_plan *p, bool is_dry_run, uint64_t st
     if (p->print_details != NULL) {
         p->print_details(p, steps_max, out);
     }
+    (void)plan_print_warnings(p, SIZE_MAX, out);
     DR_TRY(add_steps(p, steps_max, out, err));
     add_totals(p, out);
     return DR_OK;

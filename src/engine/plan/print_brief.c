@@ -13,16 +13,20 @@
 /* The range of bench/README.md, from a purge with children on a busy server to a plain one. */
 enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES = 1024 };
 
-static bool is_detail(const json_t *line)
+/* Hints beyond so many words are left to --verbose. Tables do not count. */
+enum { WORDS_MAX = 80, WORDS_BESIDE_TABLE_MAX = 150, LAST_LINE_WORDS = 5 };
+
+static bool is_detail(const struct dr_plan *p, const json_t *line)
 {
-    static const char *const labels[] = {"selected at", "evaluated as", "archive", "rehearsal"};
+    static const char *const labels[] = {"selected at", "evaluated as", "as of", "archive",
+                                         "rehearsal"};
     const char *label = dr_json_get_text(line, "label");
     for (size_t i = 0; i < sizeof labels / sizeof labels[0]; i++) {
         if (strcmp(labels[i], label) == 0) {
             return true;
         }
     }
-    return false;
+    return p->is_told_by_scope && strcmp(label, "rows") == 0; /* the table has them */
 }
 
 static void add_scope(const struct dr_plan *p, struct dr_str *out)
@@ -30,7 +34,7 @@ static void add_scope(const struct dr_plan *p, struct dr_str *out)
     DR_AUTO(json) json_t *lines = json_array();
     for (size_t i = 0; i < json_array_size(p->scope); i++) {
         json_t *line = json_array_get(p->scope, i);
-        if (!is_detail(line)) {
+        if (!is_detail(p, line)) {
             (void)json_array_append(lines, line);
         }
     }
@@ -43,8 +47,8 @@ static void add_what(const struct dr_plan *p, struct dr_str *out)
     const struct dr_request *r = p->request;
     const struct dr_nouns *nouns = dr_nouns_of(r->store_url);
     const char *items = r->kind->say.items;
-    dr_str_addf(out, "%s ", r->kind->say.verb);
-    plan_print_estimate(p, p->estimated, p->is_estimate_known, out);
+    dr_str_addf(out, "%s ", p->is_move ? "move" : r->kind->say.verb);
+    plan_print_estimate(p, dr_plan_going(p), p->is_estimate_known, out);
     if (p->total > 0 && p->part_count > 0) {
         dr_str_addf(out, " of %s%s", plan_about_total(p),
                     dr_human_count(p->total, text, sizeof text));
@@ -89,14 +93,14 @@ static void add_time(const struct dr_plan *p, struct dr_str *out)
                     dr_human_ms(ms_at(p->estimated, rate), least, sizeof least),
                     dr_human_count(rate, most, sizeof most));
     } else if (slow_ms <= UINT64_C(5) * DR_SECOND_MS) {
-        dr_str_add(out, "time: a few seconds on a healthy server");
+        dr_str_add(out, "time: a few seconds");
     } else {
         const uint64_t fast = rate > 0 && rate < FAST_ITEMS_S ? rate : FAST_ITEMS_S;
-        dr_str_addf(out, "time: roughly %s to %s on a healthy server",
+        dr_str_addf(out, "time: roughly %s to %s",
                     dr_human_ms(ms_at(p->estimated, fast), least, sizeof least),
                     dr_human_ms(slow_ms, most, sizeof most));
     }
-    dr_str_add(out, reads_everything(p) ? ", and the time to read everything\n" : "\n");
+    dr_str_add(out, reads_everything(p) ? ", plus reading everything\n" : "\n");
 }
 
 static void add_undo(const struct dr_plan *p, struct dr_str *out)
@@ -113,7 +117,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
                             : "undo: NONE, because the job is IRREVERSIBLE\n");
         return;
     }
-    dr_str_addf(out, "undo: possible with drover rollback for %" PRIu32 " day%s\n", r->archive_days,
+    dr_str_addf(out, "undo: drover rollback, for %" PRIu32 " day%s\n", r->archive_days,
                 r->archive_days == 1 ? "" : "s");
 }
 
@@ -126,7 +130,7 @@ bool dr_plan_has_brief(const struct dr_plan *p)
     return p->part_count > 0 && !p->is_atomic && !r->has_hold && p->print_details == NULL;
 }
 
-void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
+static void add_head(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
 {
     dr_str_add(out, is_dry_run ? "DRY RUN - nothing is touched\n" : "PLAN\n");
     if (p->request->erasure != NULL) {
@@ -138,26 +142,50 @@ void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str
     if (p->request->note != NULL) {
         plan_print_line(out, "note: ", p->request->note);
     }
+}
+
+static void add_table(const struct dr_plan *p, struct dr_str *out)
+{
     if (p->about != NULL) {
         dr_str_add(out, p->about);
     }
     if (p->print_details != NULL) {
         p->print_details(p, 0, out);
-        dr_str_addc(out, '\n');
     } else if (p->part_count > 1) {
         plan_print_parts(p, false, out);
-    } else if (p->part_count == 1 && p->part[0]->warning != NULL) {
-        plan_print_line(out, "warning: ", p->part[0]->warning);
     }
+    if (p->print_details != NULL || p->is_told_by_scope || p->part_count > 1) {
+        dr_str_addc(out, '\n');
+    }
+}
+
+static void add_foot(const struct dr_plan *p, struct dr_str *out)
+{
     if (p->step_count == 0) {
         dr_str_add(out, "nothing due, so nothing to do\n");
         return;
     }
-    if (p->is_told_by_scope) { /* no part tells what has to be read */
-        dr_str_addc(out, '\n');
-    } else {
+    if (!p->is_told_by_scope) { /* only parts tell what has to be read */
         add_time(p, out);
     }
     add_undo(p, out);
-    dr_str_add(out, "--verbose shows the strategy and the steps\n");
+}
+
+void dr_plan_print_brief(const struct dr_plan *p, bool is_dry_run, struct dr_str *out)
+{
+    DR_AUTO(str) struct dr_str head = {0};
+    DR_AUTO(str) struct dr_str foot = {0};
+    add_head(p, is_dry_run, &head);
+    add_foot(p, &foot);
+    const size_t limit = p->part_count == 1 ? WORDS_MAX : WORDS_BESIDE_TABLE_MAX;
+    const size_t used = plan_count_words(head.data) + plan_count_words(foot.data) + LAST_LINE_WORDS;
+    dr_str_add(out, head.data);
+    add_table(p, out);
+    const size_t left_out = plan_print_warnings(p, limit > used ? limit - used : 0, out);
+    dr_str_add(out, foot.data);
+    if (left_out > 0) {
+        dr_str_addf(out, "--verbose shows %zu more hint%s\n", left_out, left_out == 1 ? "" : "s");
+    } else if (p->step_count > 0) {
+        dr_str_add(out, "--verbose shows more\n");
+    }
 }

@@ -3,6 +3,7 @@
  * is held as JSON, so that a stored plan shows the same lines as a new one. Pure. */
 #include "engine/plan/plan_private.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,6 +13,9 @@
 #include "base/words.h"
 #include "engine/key.h"
 #include "engine/plan/columns.h"
+#include "engine/plan/warnings.h"
+
+enum { BLOCK_BYTES = 4096 };
 
 /* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
 static json_t *text_to_json(char *text)
@@ -32,6 +36,7 @@ static json_t *text_to_json(char *text)
 
 void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ...)
 {
+    assert(strcmp(label, "warning") != 0);
     va_list args;
     va_start(args, fmt);
     DR_AUTO(free) char *text = dr_vasprintf(fmt, args);
@@ -40,13 +45,6 @@ void dr_plan_add_scope(struct dr_plan *p, const char *label, const char *fmt, ..
     if (json_array_append_new(p->scope, line) != 0) {
         p->has_failed = true;
     }
-}
-
-void dr_plan_add_unaccepted(struct dr_plan *p, const char *name, const char *effect)
-{
-    dr_plan_add_scope(p, "warning", "--accept %s  -- %s", name, effect);
-    json_t *line = json_array_get(p->scope, json_array_size(p->scope) - 1);
-    p->has_failed |= json_object_set_new(line, "accept", json_string(name)) != 0;
 }
 
 static const char *date_text(const struct dr_request *r, dr_wall_ms at,
@@ -99,8 +97,8 @@ static void add_schedule(struct dr_plan *p)
         start = r->planned_at;
     }
     if (dr_tuning_is_quiet(&r->tuning, start, &later)) {
-        dr_plan_add_scope(p, "warning",
-                          "the quiet hours cover the whole week; it would never start");
+        dr_warn(p->warnings, DR_WARN_WILL_WAIT,
+                "the quiet hours cover the whole week; it would never start");
     } else if (r->tuning.quiet_count > 0) {
         dr_plan_add_scope(p, "quiet hours", "would start at %s%s", date_text(r, start, date),
                           start == r->planned_at ? " (now)" : "");
@@ -121,29 +119,24 @@ static void add_schedule(struct dr_plan *p)
     }
 }
 
-void dr_plan_finish_scope(struct dr_plan *p, bool has_work)
+void dr_plan_finish_scope(struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
     char date[DR_ZONE_TIME_BYTES];
     if (r->planned_at != 0) {
         dr_plan_add_scope(p, "as of", "%s", date_text(r, r->planned_at, date));
     }
-    if (r->planned_at != 0 && has_work) {
+    if (r->planned_at != 0 && p->step_count > 0) {
         add_schedule(p);
     }
-    for (uint32_t i = 0; i < r->warning_count; i++) {
-        dr_plan_add_scope(p, "warning", "%s", r->warning[i]);
-    }
-}
-
-const json_t *dr_plan_scope(const struct dr_plan *p)
-{
-    return p->scope;
 }
 
 enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, struct dr_err *err)
 {
-    struct dr_plan p = {.request = r, .scope = json_array()};
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    DR_AUTO(json) json_t *scope = json_array();
+    struct dr_plan p = {
+        .request = r, .scope = scope, .warnings = dr_warnings_create(arena), .step_count = 1};
     *out = NULL;
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
     const char *key;
@@ -156,12 +149,12 @@ enum dr_code dr_plan_scope_of_request(const struct dr_request *r, json_t **out, 
             dr_plan_add_scope(&p, key, "%s", dr_or_empty(text));
         }
     }
-    dr_plan_finish_scope(&p, true);
+    dr_plan_finish_scope(&p);
     if (p.has_failed) {
-        json_decref(p.scope);
         return dr_fail_text(err);
     }
-    *out = p.scope;
+    *out = json_object();
+    plan_put_scope(&p, out);
     return DR_OK;
 }
 
@@ -178,7 +171,7 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
         const char *label = dr_json_get_string(line, "label");
-        if (only_label == NULL || strcmp(label, only_label) == 0) {
+        if (only_label == NULL ? strcmp(label, "warning") != 0 : strcmp(label, only_label) == 0) {
             print_after("", label, out);
             print_after(strcmp(label, "where") == 0 ? " " : ": ", dr_json_get_string(line, "text"),
                         out);
@@ -189,16 +182,18 @@ void dr_plan_print_scope(const json_t *scope, const char *only_label, struct dr_
 
 void dr_plan_print_nothing_due(const json_t *summary, struct dr_str *out)
 {
-    const json_t *parts = json_object_get(summary, "parts");
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
     const json_t *scope = json_object_get(summary, "scope");
     print_after("nothing due: ", dr_json_get_string(summary, "kind"), out);
     print_after(" of ", dr_json_get_string(summary, "target"), out);
-    print_after("; ", dr_json_get_string(json_array_get(parts, 0), "warning"), out);
+    while (w != NULL && w->code != DR_WARN_SKIPPED) {
+        w = w->next;
+    }
+    print_after("; ", w == NULL ? "" : w->text, out);
     for (size_t i = 0; i < json_array_size(scope); i++) {
         const json_t *line = json_array_get(scope, i);
-        if (strcmp(dr_json_get_string(line, "label"), "warning") == 0) {
-            print_after("; warning: ", dr_json_get_string(line, "text"), out);
-        } else if (strcmp(dr_json_get_string(line, "label"), "held") == 0) {
+        if (strcmp(dr_json_get_string(line, "label"), "held") == 0) {
             print_after("; ", dr_json_get_string(line, "text"), out);
         }
     }

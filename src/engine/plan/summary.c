@@ -10,9 +10,10 @@
 #include "base/secret.h"
 #include "base/url.h"
 #include "engine/plan/totals.h"
+#include "engine/plan/warnings.h"
 #include "obs/log.h"
 
-enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192 };
+enum { URL_BYTES = 1024, HASH_BYTES = 17, COMMAND_TEXT_BYTES = 8192, BLOCK_BYTES = 4096 };
 
 /* Only a text with a URL in it is changed: "password = ..." may be a part of an SQL expression. */
 static json_t *hide_in_text(const char *text)
@@ -73,6 +74,7 @@ static json_int_t clamp(uint64_t n)
 
 static json_t *parts_json(const struct dr_plan *p)
 {
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
     json_t *list = json_array();
     for (uint32_t i = 0; i < p->part_count; i++) {
         const struct dr_plan_part *part = p->part[i];
@@ -80,9 +82,10 @@ static json_t *parts_json(const struct dr_plan *p)
                      json_pack("{s:s?, s:s, s:s, s:s?, s:s?, s:I, s:I, s:I, s:I}", "collection",
                                part->collection, "strategy", dr_strategy_name(part->strategy),
                                "efficiency", dr_strategy_efficiency(part->strategy), "why",
-                               part->why, "warning", part->warning, "steps", clamp(part->steps),
-                               "estimated", clamp(part->estimated), "total", clamp(part->total),
-                               "rehearsed_rows", clamp(part->rehearsed)));
+                               part->why, "warning",
+                               dr_warnings_join(dr_plan_part_warnings(part, arena)), "steps",
+                               clamp(part->steps), "estimated", clamp(part->estimated), "total",
+                               clamp(part->total), "rehearsed_rows", clamp(part->rehearsed)));
     }
     return list;
 }
@@ -161,7 +164,7 @@ static json_t *summary_json(const struct dr_plan *p)
                 p->legal_holds != NULL ? json_incref(p->legal_holds) : json_array());
     dr_json_put(&o, "nothing_due", json_boolean(p->step_count == 0));
     dr_json_put(&o, "rehearsed", json_boolean(is_rehearsed(p)));
-    dr_json_put(&o, "scope", json_deep_copy(p->scope));
+    plan_put_scope(p, &o);
     dr_json_put(&o, "parts", parts_json(p));
     if (p->is_atomic) {
         dr_json_put(&o, "atomic", json_true());

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "data/warning.h"
 #include "sql/table/guard.h"
 
 void dr_walk_init(struct dr_plan *p, const struct dr_collection *c, struct dr_walk *w)
@@ -91,8 +92,8 @@ enum dr_code dr_walk_check_chunks(struct dr_plan *p, struct dr_walk *w, struct d
         has_hole = has_hole || order < 0;
     }
     if (has_hole) {
-        dr_plan_warn(p, &w->part,
-                     "the chunks leave a hole: rows outside every chunk are not found");
+        dr_warn(w->part.warnings, DR_WARN_NOT_SEARCHED,
+                "the chunks leave a hole: rows outside every chunk are not found");
     }
     return DR_OK;
 }
@@ -129,7 +130,8 @@ void dr_walk_choose(struct dr_plan *p, struct dr_walk *w, enum dr_strategy strat
     if (dr_plan_is_estimate(p, part->surveyed)) {
         p->is_shared = true;
     } else if (!part->is_estimate_known) {
-        dr_plan_warn(p, part, "some rows could not be counted: there may be more of them");
+        dr_warn(part->warnings, DR_WARN_COUNT_FAILED,
+                "some rows could not be counted: there may be more of them");
     }
 }
 
@@ -140,8 +142,7 @@ void dr_walk_skip(struct dr_plan *p, struct dr_walk *w, const char *why)
     w->part.why = "no steps";
     w->part.estimated = 0;
     w->part.is_estimate_known = true;
-    w->part.warning = w->part.surveyed->warning; /* warnings about the walk no longer apply */
-    dr_plan_warn(p, &w->part, why);
+    dr_warn(w->part.warnings, DR_WARN_SKIPPED, "%s", why);
 }
 
 static const char *explain_whole(struct dr_plan *p, const struct dr_collection *c)

@@ -11,6 +11,7 @@
 #include "base/spool.h"
 #include "base/str.h"
 #include "data/mongosh.h"
+#include "data/warning.h"
 #include "engine/key.h"
 
 enum {
@@ -256,7 +257,8 @@ enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_req
     *out = NULL;
     struct dr_arena *arena = dr_arena_create(ARENA_BLOCK_BYTES);
     struct dr_request *r = dr_arena_alloc(arena, sizeof *r);
-    *r = (struct dr_request){.arena = arena, .drift = DR_DRIFT_DEFAULT};
+    *r = (struct dr_request){
+        .arena = arena, .drift = DR_DRIFT_DEFAULT, .warnings = dr_warnings_create(arena)};
     enum dr_code rc = fill_request(job, name, r, err);
     if (rc == DR_OK) {
         *out = r;
@@ -278,26 +280,6 @@ void dr_request_destroy(struct dr_request *r)
     json_decref(r->erasure);
     dr_spool_destroy(r->slices);
     dr_arena_destroy(r->arena); /* holds the request itself, too */
-}
-
-void dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
-{
-    char text[DR_ERR_BYTES];
-    va_list args;
-    va_start(args, fmt);
-    (void)dr_secret_vformat(text, sizeof text, fmt, args);
-    va_end(args);
-    for (uint32_t i = 0; i < r->warning_count; i++) {
-        if (strcmp(r->warning[i], text) == 0) {
-            return;
-        }
-    }
-    if (r->warning_count == DR_REQUEST_WARNINGS_MAX) {
-        r->warning[DR_REQUEST_WARNINGS_MAX - 1] = "further warnings are not shown";
-        return;
-    }
-    const char *copy = dr_arena_strdup(r->arena, text);
-    r->warning[r->warning_count++] = copy;
 }
 
 const char *dr_request_target(const struct dr_request *r)

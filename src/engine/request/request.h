@@ -24,8 +24,6 @@ struct dr_names {
     const char **name;
 };
 
-enum { DR_REQUEST_WARNINGS_MAX = 16 };
-
 struct dr_request {
     struct dr_arena *arena; /* owns all that follows */
     const struct dr_kind *kind;
@@ -67,8 +65,7 @@ struct dr_request {
     bool is_preview;           /* of a child, for its parent's plan; set before the survey */
     bool is_rehearsed;         /* by such a preview; set before the survey */
     const char *spelling_hint; /* the first warning about look-alike text, or NULL */
-    uint32_t warning_count;
-    const char *warning[DR_REQUEST_WARNINGS_MAX]; /* complete after dr_request_resolve */
+    struct dr_warnings *warnings; /* complete after dr_request_resolve */
 };
 
 /* Names nobody may erase: built-in ones (admin, config, local, system*, sqlite_*, drover_*) and
@@ -88,10 +85,6 @@ struct dr_job_rules {
 DR_MUST enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
                                       struct dr_err *err);
 void dr_request_destroy(struct dr_request *r);
-/* Adds a sentence about something in the job that may not mean what its author thinks. A repeated
- * warning is kept once. */
-void dr_request_warn(struct dr_request *r, struct dr_err *err, const char *fmt, ...)
-    DR_PRINTF(3, 4);
 /* When a survey or plan failed with `rc` and look-alike text may be why, adds that to `err`. */
 void dr_request_explain(const struct dr_request *r, enum dr_code rc, struct dr_err *err);
 /* Guards that need no survey: protected names, empty and catch-all filters. DR_REFUSED + reason. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
+#include "data/warning.h"
 #include "engine/key.h"
 #include "engine/request/parse.h"
 
@@ -53,12 +54,13 @@ void dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
         if (found == NULL) {
             continue;
         }
-        dr_request_warn(r, err,
-                        "the text given with \"%s\" has %s and is used exactly so; retype it "
-                        "unless it is stored that way",
-                        key, found);
+        const struct dr_warning *w =
+            dr_warn(r->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                    "the text given with \"%s\" has %s and is used exactly so; retype it "
+                    "unless it is stored that way",
+                    key, found);
         if (r->spelling_hint == NULL) {
-            r->spelling_hint = r->warning[r->warning_count - 1];
+            r->spelling_hint = w->text;
         }
     }
 }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/operation/selection.h"
 #include "engine/plan/builder.h"
 #include "engine/rollback/rollback.h"
@@ -59,18 +60,14 @@ static void add_selection(struct dr_plan *p)
 /* A confirmation shows only the scope, so a difference that keeps rows out is a warning too. */
 static void add_findings(struct dr_plan *p)
 {
-    const json_t *warnings = json_object_get(p->extra, "warnings");
     DR_AUTO(json) json_t *preview = preview_of(p);
     struct dr_str about = {0};
     p->has_failed = p->has_failed || preview == NULL;
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
-    }
     dr_rollback_print_differences(preview, false, &about);
     if (about.len > 0) {
-        dr_plan_add_scope(p, "warning",
-                          "tables have changed, and their rows stay out until an option says what "
-                          "to do; --dry-run shows how");
+        dr_warn(p->warnings, DR_WARN_INCOMPLETE_RESTORE,
+                "tables have changed, and their rows stay out until an option says what "
+                "to do; --dry-run shows how");
     }
     dr_str_clear(&about);
     dr_rollback_print_differences(preview, true, &about);

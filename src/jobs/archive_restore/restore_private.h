@@ -70,7 +70,7 @@ struct restore_target { /* zeroed it is closed */
     bool is_other;           /* than the source's */
     struct dr_sqldb *origin; /* the purged PostgreSQL database, if it is another one and answers */
     bool has_tried_origin;
-    const char *warning; /* static, or NULL */
+    struct dr_warnings *warnings;
 };
 /* Finds out where the items go, and sets the choice's aim. Close *t in any case. */
 DR_MUST enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,

@@ -3,7 +3,7 @@
  * `database` is the plan's target, and its `extra` is
  *
  *     {"tables": [{"table", "rows", "to"}], "creations": [{"table", "node", "command"}],
- *      "nodes": {NODE: ITEMS}, "aim": {...}, "source": TEXT, "erased": ITEMS, "warnings": [TEXT]}
+ *      "nodes": {NODE: ITEMS}, "aim": {...}, "source": TEXT, "erased": ITEMS }
  *
  * Runs on the planning thread. */
 #include "jobs/archive_restore/restore_private.h"
@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "engine/rollback/rollback.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -177,34 +178,31 @@ static json_t *nodes_json(const struct surveyor *v)
     return nodes;
 }
 
-static json_t *warnings_json(const struct surveyor *v)
+static void add_warnings(const struct surveyor *v)
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_rows_gaps gaps = dr_rows_gaps(s->rows);
     const bool may_go_on = s->source.status != DR_O_DONE && s->source.wish != DR_WISH_ROLLBACK &&
                            s->source.origin.op_id == 0;
-    const char *const texts[] = {
-        v->target.warning,
-        s->lacks_attached
-            ? "the files come without their contents, unless the name after --into ends in .files"
-            : NULL,
-        s->has_groups && s->table != NULL && dr_rows_is_attached(s->table)
-            ? "the chunks come without their files; name the table that ends in .files to get both"
-            : NULL,
-        gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)
-            ? "a part of the archive is damaged, and may have held more of these items"
-            : NULL,
-        may_go_on && !s->choice.aim.is_copy
-            ? "the purge has not finished, and may delete these items again if it goes on"
-            : NULL,
-    };
-    json_t *list = json_array();
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        if (texts[i] != NULL) {
-            dr_json_push(&list, json_string(texts[i]));
-        }
+    struct dr_warnings *list = v->target.warnings;
+    if (s->lacks_attached) {
+        dr_warn(
+            list, DR_WARN_INCOMPLETE_RESTORE,
+            "the files come without their contents, unless the name after --into ends in .files");
     }
-    return list;
+    if (s->has_groups && s->table != NULL && dr_rows_is_attached(s->table)) {
+        dr_warn(
+            list, DR_WARN_INCOMPLETE_RESTORE,
+            "the chunks come without their files; name the table that ends in .files to get both");
+    }
+    if (gaps.damaged_frames > 0 && (s->choice.minds_damage || s->has_children)) {
+        dr_warn(list, DR_WARN_INCOMPLETE_RESTORE,
+                "a part of the archive is damaged, and may have held more of these items");
+    }
+    if (may_go_on && !s->choice.aim.is_copy) {
+        dr_warn(list, DR_WARN_DATA_AT_RISK,
+                "the purge has not finished, and may delete these items again if it goes on");
+    }
 }
 
 static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out,
@@ -217,11 +215,12 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
                                               : s->source.target;
     DR_AUTO(json)
     json_t *extra =
-        json_pack("{s:O, s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I, s:o}", "tables", v->tables,
+        json_pack("{s:O, s:O, s:o, s:{s:b, s:s*, s:s*, s:s*}, s:o, s:I}", "tables", v->tables,
                   "creations", v->creations, "nodes", nodes_json(v), "aim", "copy", to->is_copy,
                   "node", to->node, "schema", to->schema, "table", to->table, "source",
                   json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
-                  (json_int_t)s->source.items_done, "warnings", warnings_json(v));
+                  (json_int_t)s->source.items_done);
+    add_warnings(v);
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     if (text == NULL) {
         return dr_fail_text(err);
@@ -240,7 +239,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
         select_items, aim, compare, list_tables, find_dropped, check_limit, foresee};
     struct surveyor v = {.request = r,
                          .job = r->details,
-                         .target.store = store,
+                         .target = {.store = store, .warnings = r->warnings},
                          .tables = json_array(),
                          .creations = json_array()};
     enum dr_code rc = DR_OK;

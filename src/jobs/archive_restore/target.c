@@ -9,6 +9,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "data/document.h"
+#include "data/warning.h"
 #include "engine/address/address.h"
 #include "engine/queue/archives.h"
 #include "sql/db/script.h"
@@ -40,8 +41,9 @@ static enum dr_code judge_stranger(const struct restore_selection *s, const char
                                    bool is_other, struct restore_target *t, struct dr_err *err)
 {
     if (dr_starts_with(planned, "mariadb:") && !is_other && strchr(planned, '-') == NULL) {
-        t->warning = "the server has been restarted or replaced since the purge, and only its "
-                     "address shows that this is the same database";
+        dr_warn(t->warnings, DR_WARN_DATA_AT_RISK,
+                "the server has been restarted or replaced since the purge, and only its "
+                "address shows that this is the same database");
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -302,7 +304,7 @@ static enum dr_code create_table(const struct restore_selection *s, struct resto
     const struct dr_dest_table from = {.schema = table->shape.schema, .table = table->shape.table};
     const struct dr_dest_table to = {.schema = command->schema, .table = command->table};
     DR_TRY(check_usable(t->db, &to, err));
-    DR_TRY(dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, &t->warning, err));
+    DR_TRY(dr_dest_check_subscribers(t->db, to.schema, to.table, NULL, s->arena, t->warnings, err));
     DR_TRY(dr_sql_add_create(&create, text, err));
     DR_TRY(dr_dest_restrict(find_origin(s, t), &from, t->db, &to, s->arena, text, err));
     command->statement = dr_str_text(text);

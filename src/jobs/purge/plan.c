@@ -2,6 +2,7 @@
 /* "purge": what a filter selects in one collection. */
 #include "jobs/purge/plan_private.h"
 
+#include "data/warning.h"
 #include "sql/table/guard.h"
 
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
@@ -50,14 +51,15 @@ enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err)
     if (c->is_counted && c->rows_matched == 0) {
         dr_walk_skip(p, w, "nothing matches the filter");
     }
+    w->part.staying = c->rows_referenced;
     if (c->rows_referenced > 0) {
-        dr_plan_warn(p, &w->part,
-                     dr_plan_text(p,
-                                  "%s of the selected rows will stay, because other tables refer "
-                                  "to them; drover sql purge --with-children deletes those too",
-                                  dr_plan_count_text(p, c->rows_referenced)));
+        dr_warn(w->part.warnings, DR_WARN_REFERENCED_ROWS,
+                "%s of the selected rows will stay, because other tables refer "
+                "to them; drover sql purge --with-children deletes those too",
+                dr_plan_count_text(p, c->rows_referenced));
     } else if (c->has_reference) {
-        dr_plan_warn(p, &w->part, "other collections refer to it: they are not touched");
+        dr_warn(w->part.warnings, DR_WARN_REMARK,
+                "other collections refer to it: they are not touched");
     }
     dr_filter_print(w->range.filter, &where);
     dr_plan_add_scope(p, "where", "%s", dr_plan_take_text(p, &where));

@@ -10,6 +10,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "data/warning.h"
+
 static bool choose_chunks(struct dr_plan *p, struct dr_walk *w)
 {
     const struct dr_collection *c = w->part.surveyed;
@@ -27,7 +29,8 @@ static bool choose_chunks(struct dr_plan *p, struct dr_walk *w)
     dr_walk_choose(p, w, is_hashed ? DR_BY_CHUNK_HASHED : DR_BY_CHUNK_RANGE,
                    is_hashed ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE, why);
     if (w->count == 0) {
-        dr_plan_warn(p, &w->part, "no chunk can hold a match: there is nothing to do");
+        dr_warn(w->part.warnings, DR_WARN_SKIPPED,
+                "no chunk can hold a match: there is nothing to do");
     }
     return true;
 }
@@ -161,7 +164,7 @@ static enum dr_code choose_temp_index(struct dr_plan *p, struct dr_walk *w, cons
     };
     w->range.index = name;
     dr_walk_choose(p, w, DR_BY_INDEXED, DR_BY_INDEX, why);
-    dr_plan_warn(p, &w->part, "making the temporary index reads every row once: low");
+    dr_warn(w->part.warnings, DR_WARN_SLOW, "making the temporary index reads every row once: low");
     return DR_OK;
 }
 

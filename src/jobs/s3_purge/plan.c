@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans one erase and one verify step for each slice of the keys and prefixes that has objects.
  * Pure. */
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "jobs/s3_purge/kind.h"
 
@@ -94,9 +95,9 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_hash_keys(p);
     add_scope(p, s->job);
     if (dr_json_get_flag(p->extra, "suspended") && !p->request->irreversible) {
-        dr_plan_warn(p, &s->part,
-                     "the bucket's versioning is suspended; old versions come back only after it "
-                     "is enabled again");
+        dr_warn(s->part.warnings, DR_WARN_INCOMPLETE_UNDO,
+                "the bucket's versioning is suspended; old versions come back only after it "
+                "is enabled again");
     }
     struct dr_step_source source = {.part = &s->part, .arg = s, .make = make_step};
     for (uint64_t k = 0; k < c->chunk_count; k++) {

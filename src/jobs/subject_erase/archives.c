@@ -5,6 +5,7 @@
 
 #include "base/date.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/recall.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -262,11 +263,11 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
         }
     }
     if (json_object_size(times) > 0) { /* the search may be repeated */
-        json_t *warning = json_sprintf("%s: what was archived with the person's id before their %s "
-                                       "counts as somebody else's",
-                                       site->name, site->joined);
-        (void)subject_have(s,
-                           json_array_insert_new(s->warnings, s->lasting_warnings++, warning) == 0);
+        dr_warnings_add(s->warnings,
+                        dr_warn(s->lasting_warnings, DR_WARN_ITEMS_STAY,
+                                "%s: what was archived with the person's id before their %s "
+                                "counts as somebody else's",
+                                site->name, site->joined));
     }
 }
 
@@ -287,11 +288,11 @@ static void doubt_live(struct subject_search *s, const struct dr_recollection *r
     }
     if (op_id != 0) {
         s->site[0]->is_partial = true;
-        subject_push(s, s->warnings,
-                     json_sprintf("operation %lld has archived the person with an id that was "
-                                  "still in use afterwards, but no longer with the given "
-                                  "identifiers; if that is the person, name them by it",
-                                  (long long)op_id));
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "operation %lld has archived the person with an id that was "
+                "still in use afterwards, but no longer with the given "
+                "identifiers; if that is the person, name them by it",
+                (long long)op_id);
     }
 }
 
@@ -338,19 +339,17 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     }
     doubt_live(s, &r);
     if (r.has_replaced) {
-        subject_push(s, s->warnings,
-                     json_string("an archived row has the person's id but another time of "
-                                 "creation, so it counts as somebody else's"));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "an archived row has the person's id but another time of "
+                "creation, so it counts as somebody else's");
     }
     json_decref(r.leads);
     json_decref(r.rivals);
     json_decref(r.live);
     if (r.has_unread) {
         s->site[0]->is_partial = true;
-        subject_push(
-            s, s->warnings,
-            json_string(
-                "an earlier archive could not be read, so what only it leads to is not found"));
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "an earlier archive could not be read, so what only it leads to is not found");
     }
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/warning.h"
 #include "jobs/subject_erase/search_private.h"
 
 /* A key from the root's table, or from that of a place on the way to it, leads to other people:
@@ -285,10 +286,10 @@ static void check_reached(struct subject_search *s, const struct subject_site *s
                      "from %s; give it \"find\" or \"relations\"",
                      site->place->where, site->root->name);
     } else if (site->place->mentions == NULL && site->place->owners == NULL) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: no foreign key makes its rows the person's; say which does "
-                                  "under \"owners\"",
-                                  site->name));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: no foreign key makes its rows the person's; say which does "
+                "under \"owners\"",
+                site->name);
     }
 }
 
@@ -297,19 +298,19 @@ static void doubt_role(struct subject_search *s, const struct subject_link *l)
 {
     const struct subject_reference r = {l->parent->table, l->table, l->key, l->is_declared};
     if (l->is_unclear && !l->is_repeated && !(s->is_erasing && subject_names_owners(s, NULL))) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s is left out, because %s may be NULL and is taken as a "
-                                  "mention; list it under \"owners\" or \"mentions\"",
-                                  l->table->name, l->key->child_column[l->key->columns.count - 1]));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s is left out, because %s may be NULL and is taken as a "
+                "mention; list it under \"owners\" or \"mentions\"",
+                l->table->name, l->key->child_column[l->key->columns.count - 1]);
     }
     if (l->child != NULL && l->child->action != DR_SUBJECT_KEEP && !l->child->is_mention &&
         !l->is_repeated && l->key->on_delete != DR_SQL_CASCADE &&
         subject_role_rank(s, &r) == SUBJECT_RANK_WEAK &&
         subject_role_given(s, &r) == SUBJECT_NO_ROLE) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: its rows count as the person's by %s, which looks like a "
-                                  "mention; list it under \"owners\" or \"mentions\"",
-                                  l->child->name, l->key->child_column[l->key->columns.count - 1]));
+        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
+                "%s: its rows count as the person's by %s, which looks like a "
+                "mention; list it under \"owners\" or \"mentions\"",
+                l->child->name, l->key->child_column[l->key->columns.count - 1]);
     }
 }
 

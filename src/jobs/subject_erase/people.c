@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 
@@ -681,10 +682,10 @@ static void doubt_two_accounts(struct subject_search *s)
                 continue;
             }
             if (first != NULL && strcmp(first->place->url, site->place->url) == 0) {
-                subject_push(s, s->warnings,
-                             json_sprintf("person %zu is in both %s and %s; check that these are "
-                                          "the same person",
-                                          n + 1, first->name, site->name));
+                dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
+                        "person %zu is in both %s and %s; check that these are "
+                        "the same person",
+                        n + 1, first->name, site->name);
                 return;
             }
             first = site;
@@ -709,32 +710,29 @@ static void report(const struct resolver *r)
                      "false\" if a person has several items there, or is there under another name");
     }
     if (json_array_size(s->refused) > 0) {
-        subject_push(s, s->warnings,
-                     json_sprintf("lines that are refused, because they lead to more than one "
-                                  "person: %zu; the first is at position %" JSON_INTEGER_FORMAT,
-                                  json_array_size(s->refused),
-                                  json_integer_value(json_array_get(s->refused, 0))));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "lines that are refused, because they lead to more than one "
+                "person: %zu; the first is at position %" JSON_INTEGER_FORMAT,
+                json_array_size(s->refused), json_integer_value(json_array_get(s->refused, 0)));
     }
     if (r->reused > 0) {
-        subject_push(s, s->warnings,
-                     json_sprintf("somebody with this id was erased before, so check that it is "
-                                  "the right person; people for whom that is so: %zu",
-                                  r->reused));
+        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
+                "somebody with this id was erased before, so check that it is "
+                "the right person; people for whom that is so: %zu",
+                r->reused);
     }
     if (r->mismatches > 0) {
-        subject_push(
-            s, s->warnings,
-            json_sprintf("the person's own item has only some of the given identifiers, so check "
-                         "that it is the right person; people for whom that is so: %zu",
-                         r->mismatches));
+        dr_warn(s->warnings, DR_WARN_DOUBTFUL_PERSON,
+                "the person's own item has only some of the given identifiers, so check "
+                "that it is the right person; people for whom that is so: %zu",
+                r->mismatches);
     }
     if (json_object_size(r->doubted) > 0) {
-        subject_push(
-            s, s->warnings,
-            json_sprintf("the %s in the person's own item is not searched for, because "
-                         "somebody else has it too; people for whom that is so: %zu",
-                         json_string_value(json_object_iter_value(json_object_iter(r->doubted))),
-                         json_object_size(r->doubted)));
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "the %s in the person's own item is not searched for, because "
+                "somebody else has it too; people for whom that is so: %zu",
+                json_string_value(json_object_iter_value(json_object_iter(r->doubted))),
+                json_object_size(r->doubted));
     }
 }
 

@@ -2,6 +2,7 @@
 /* Adds the children and the certificate's step to the plan, and says what it does. Pure. */
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/job/children.h"
 #include "engine/plan/builder.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -205,16 +206,14 @@ static void add_scope(struct dr_plan *p, const struct subject_erasure *e)
                       "there is no transaction across stores; after a crash or an outage, the rest "
                       "is finished");
     if (held > 0) {
-        dr_plan_add_scope(p, "warning", "items that stay because of a legal hold: %s",
-                          dr_plan_count_text(p, held));
+        dr_warn(p->warnings, DR_WARN_ITEMS_STAY, "items that stay because of a legal hold: %s",
+                dr_plan_count_text(p, held));
     }
     dr_subject_print_not_found(p->facts, &missing);
     if (missing.len > 0) {
-        dr_plan_add_scope(p, "warning", "%s", missing.data);
+        dr_warn(p->warnings, DR_WARN_NOT_FOUND, "%s", missing.data);
     }
-    for (size_t i = 0; i < json_array_size(s->warnings); i++) {
-        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(s->warnings, i)));
-    }
+    dr_warnings_add_all(p->warnings, s->warnings);
 }
 
 static void print_places(const struct dr_plan *p, uint64_t rows_max, struct dr_str *out)

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "archive/rows/cell.h"
+#include "data/warning.h"
 #include "engine/job/sample.h"
 #include "engine/operation/stored.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -200,8 +201,8 @@ json_t *subject_points_withheld(struct subject_search *s, const struct subject_s
 void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
                           const char *collection, const char *reason)
 {
-    subject_push(s, s->warnings,
-                 json_sprintf("%s was not searched in full: %s", collection, reason));
+    dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s was not searched in full: %s", collection,
+            reason);
     subject_push(s, s->unsearched,
                  json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
                            "reason", reason));
@@ -298,11 +299,11 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
                                p->table, "column", term->field != NULL ? term->field : "id",
                                "holds", "copies", "items", (json_int_t)json_object_size(ids),
                                "kept", false));
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: points that stay in %s, the other copy of the reshard in "
-                                  "operation %" JSON_INTEGER_FORMAT ": %zu; finish the reshard or "
-                                  "roll it back, or delete that copy if the reshard was stopped",
-                                  site->name, p->table, op_id, json_object_size(ids)));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: points that stay in %s, the other copy of the reshard in "
+                "operation %" JSON_INTEGER_FORMAT ": %zu; finish the reshard or "
+                "roll it back, or delete that copy if the reshard was stopped",
+                site->name, p->table, op_id, json_object_size(ids));
     }
     json_decref(copy.blind_paths);
     json_decref(copy.spellings);

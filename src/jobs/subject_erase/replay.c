@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/job/sample.h"
 #include "engine/privacy/erasure/recall.h"
 #include "engine/queue/erasures.h"
@@ -257,8 +258,8 @@ static void walk_all(struct walk *w, struct dr_request *r)
                     json_integer((json_int_t)json_array_size(s->people)));
     }
     if (subject_ok(s) && spared > 0) {
-        dr_request_warn(
-            r, &s->err,
+        dr_warn(
+            r->warnings, DR_WARN_ITEMS_STAY,
             "items that have an identifier of an erased person, but stay because they seem to be "
             "somebody else's: %" JSON_INTEGER_FORMAT
             ", such as %s. Check them, and use drover subject erase if it is the same person",

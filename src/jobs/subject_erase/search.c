@@ -6,6 +6,7 @@
 
 #include "base/array.h"
 #include "base/url.h"
+#include "data/warning.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 
@@ -251,32 +252,32 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
                                              path));
     }
     if (site->near_misses > 0) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: items that are left out, because they differ in case, "
-                                  "accents or spaces: %" PRIu64 "; see ignore_case",
-                                  site->name, site->near_misses));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: items that are left out, because they differ in case, "
+                "accents or spaces: %" PRIu64 "; see ignore_case",
+                site->name, site->near_misses);
     }
     if (site->misfits > 0) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: values that find nothing, because the field has another "
-                                  "type: %" PRIu64,
-                                  site->name, site->misfits));
+        dr_warn(s->warnings, DR_WARN_NOT_FOUND,
+                "%s: values that find nothing, because the field has another "
+                "type: %" PRIu64,
+                site->name, site->misfits);
     }
     if ((!site->is_searched || site->is_partial) && site->root == site) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s was not searched%s, because it needs another identity",
-                                  site->name, site->is_searched ? " in full" : ""));
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "%s was not searched%s, because it needs another identity", site->name,
+                site->is_searched ? " in full" : "");
     }
     if (site->shared > 0 && site->sharing == DR_SUBJECT_UNDECIDED) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s: items that are left out, because they also belong to "
-                                  "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
-                                  "\"shared: erase\"",
-                                  site->name, site->shared, site->place->name));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: items that are left out, because they also belong to "
+                "somebody else: %" PRIu64 "; give %s \"shared: keep\" or "
+                "\"shared: erase\"",
+                site->name, site->shared, site->place->name);
     }
     if (site->is_listed && site->place->review != NULL) {
-        subject_push(s, s->warnings,
-                     json_sprintf("%s needs a review: %s", site->name, site->place->review));
+        dr_warn(s->warnings, DR_WARN_AMBIGUOUS_INPUT, "%s needs a review: %s", site->name,
+                site->place->review);
     }
 }
 
@@ -356,7 +357,8 @@ static void run_passes(struct subject_search *s)
 void subject_search_run(struct subject_search *s)
 {
     s->arena = dr_arena_create(BLOCK_BYTES);
-    s->warnings = json_array();
+    s->warnings = dr_warnings_create(s->arena);
+    s->lasting_warnings = dr_warnings_create(s->arena);
     s->refused = json_array();
     s->unsearched = json_array();
     s->left_copies = json_array();
@@ -377,7 +379,7 @@ void subject_search_run(struct subject_search *s)
     subject_traces_choose(s);
     subject_names_choose(s);
     subject_people_resolve(s);
-    s->lasting_warnings = json_array_size(s->warnings);
+    dr_warnings_add_all(s->lasting_warnings, s->warnings);
     run_passes(s);
     if (!s->keeps_connections) {
         subject_tables_close(s);
@@ -386,9 +388,8 @@ void subject_search_run(struct subject_search *s)
 
 void subject_search_repeat(struct subject_search *s)
 {
-    while (json_array_size(s->warnings) > s->lasting_warnings) {
-        (void)json_array_remove(s->warnings, s->lasting_warnings);
-    }
+    s->warnings = dr_warnings_create(s->arena);
+    dr_warnings_add_all(s->warnings, s->lasting_warnings);
     for (size_t i = 0; i < s->site_count; i++) { /* an owner may turn out to be one of the people */
         (void)json_object_clear(s->site[i]->withheld);
     }
@@ -421,7 +422,6 @@ void subject_search_fini(struct subject_search *s)
         dr_sql_table_destroy(s->table[i].table);
         json_decref(s->table[i].strangers);
     }
-    json_decref(s->warnings);
     json_decref(s->left_parents);
     json_decref(s->unsearched);
     json_decref(s->left_copies);
@@ -476,8 +476,8 @@ json_t *subject_search_json(const struct subject_search *s)
             dr_json_push(&missing, json_integer((json_int_t)i + 1));
         }
     }
-    return json_pack("{s:I, s:I, s:o, s:O, s:I, s:O, s:o}", "people", (json_int_t)people, "found",
+    return json_pack("{s:I, s:I, s:o, s:O, s:I, s:o, s:o}", "people", (json_int_t)people, "found",
                      (json_int_t)(people - json_array_size(missing) - json_array_size(s->refused)),
                      "not_found", missing, "refused", s->refused, "others", (json_int_t)s->others,
-                     "warnings", s->warnings, "places", places);
+                     "warnings", dr_warnings_to_texts(s->warnings), "places", places);
 }

@@ -150,13 +150,13 @@ struct subject_search {
     bool *is_found;  /* of each person */
     uint64_t others; /* other people whose items the request changes or shares */
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
-    json_t *warnings;
+    struct dr_warnings *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
     json_t *left_copies; /* rows of the certificate's "still_found"; see points.c */
     json_t *unsearched;  /* rows of the certificate's "not_searched" */
 
-    size_t lasting_warnings; /* the first so many do not depend on a pass */
-    json_t *completed;       /* what `people` points to, if it is not the caller's list */
+    struct dr_warnings *lasting_warnings; /* those that do not depend on a pass */
+    json_t *completed;     /* what `people` points to, if it is not the caller's list */
     json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
     json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
     json_t *touched;       /* as keys: the people who are counted in `others` */

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/warning.h"
 #include "engine/custody/certificate.h"
 #include "engine/expiry/erasures.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/plan/warnings.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 #include "sql/db/sqldb_catalog.h"
@@ -35,12 +37,12 @@ struct preparer {
 
 /* ---- dry plans ---- */
 
-static void warn(struct preparer *p, const struct subject_site *site, const char *text)
+/* Each sentence about a whole job is passed on once, with the first place that has it. */
+static void warn(struct preparer *p, const struct subject_site *site, const struct dr_warning *w)
 {
-    DR_AUTO(json) json_t *line = text == NULL ? NULL : json_sprintf("%s: %s", site->name, text);
-    if (line != NULL && json_object_get(p->warnings, text) == NULL) {
-        subject_put(p->search, p->warnings, text, json_true());
-        subject_push(p->search, p->search->warnings, json_incref(line));
+    if (w->collection == NULL && json_object_get(p->warnings, w->text) == NULL) {
+        subject_put(p->search, p->warnings, w->text, json_true());
+        dr_warn(p->search->warnings, w->code, "%s: %s", site->name, w->text);
     }
 }
 
@@ -71,18 +73,16 @@ static void take_summary(struct preparer *p, struct subject_site *site, const st
                          const json_t *summary)
 {
     const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
-    const json_t *scope = dr_plan_scope(plan);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     const uint64_t held = dr_json_get_count(summary, "held");
     site->held += held;
     site->count += site->is_read ? 0 : dr_plan_estimated(plan) + held;
     for (size_t i = 1; site->table != NULL && i < json_array_size(tree); i++) {
         count_child(p, site, json_array_get(tree, i));
     }
-    for (size_t i = 0; i < json_array_size(scope); i++) {
-        const json_t *line = json_array_get(scope, i);
-        if (strcmp(dr_json_get_text(line, "label"), "warning") == 0) {
-            warn(p, site, dr_json_get_text(line, "text"));
-        }
+    for (const struct dr_warning *w = dr_warnings_first(dr_plan_warnings(plan, arena)); w != NULL;
+         w = w->next) {
+        warn(p, site, w);
     }
 }
 
@@ -429,11 +429,10 @@ static void doubt_forgotten(struct preparer *p)
         }
     }
     if (doubted >= 0) {
-        subject_push(s, s->warnings,
-                     json_sprintf("person %" PRId64
-                                  " was erased before, and the ids that lead to what was left are "
-                                  "no longer known; drover subject replay finds those items",
-                                  doubted + 1));
+        dr_warn(s->warnings, DR_WARN_NOT_SEARCHED,
+                "person %" PRId64 " was erased before, and the ids that lead to what was left are "
+                "no longer known; drover subject replay finds those items",
+                doubted + 1);
     }
 }
 

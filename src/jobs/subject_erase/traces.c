@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
+#include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
@@ -304,11 +305,11 @@ static void note_parents(struct subject_search *s, const struct subject_site *si
                                k->parent_column[k->columns.count - 1], "holds", name, ".",
                                last_column(k), "items", (json_int_t)json_object_size(values),
                                "kept", false));
-        subject_push(s, s->warnings,
-                     json_sprintf("%s looks personal and is not in the map; rows that stay, "
-                                  "although only the person's %s.%s refers to them: %zu; add a "
-                                  "place for that table, or list it under \"not_personal\"",
-                                  k->parent_table, name, last_column(k), json_object_size(values)));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s looks personal and is not in the map; rows that stay, "
+                "although only the person's %s.%s refers to them: %zu; add a "
+                "place for that table, or list it under \"not_personal\"",
+                k->parent_table, name, last_column(k), json_object_size(values));
     }
 }
 
@@ -349,12 +350,11 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
                  json_pack("{s:s, s:s++, s:s, s:s, s:I, s:b}", "store", l->parent->place->store,
                            "table", l->table->schema, ".", l->table->listed_name, "column",
                            m.column, "holds", last_column(k), "items", m.count, "kept", false));
-    subject_push(s, s->warnings,
-                 json_sprintf("%s.%s is only a mention, so rows stay that may describe the person "
-                              "in %s: %" JSON_INTEGER_FORMAT
-                              "; make it an owner and delete or mask "
-                              "them, or list that column under \"not_personal\"",
-                              l->table->listed_name, last_column(k), m.column, m.count));
+    dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+            "%s.%s is only a mention, so rows stay that may describe the person "
+            "in %s: %" JSON_INTEGER_FORMAT "; make it an owner and delete or mask "
+            "them, or list that column under \"not_personal\"",
+            l->table->listed_name, last_column(k), m.column, m.count);
 }
 
 /* ---- addresses ---- */

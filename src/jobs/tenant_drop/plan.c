@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Plans "tenant.drop": everything a database holds, or the collections named. Pure. */
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql/family/kind.h"
 #include "jobs/tenant_drop/kind.h"
@@ -22,7 +23,8 @@ static enum dr_code plan_collection(struct dr_plan *p, struct dr_walk *w, struct
     }
     DR_TRY(dr_walk_whole(p, w, err));
     if (c->has_reference && is_named) {
-        dr_plan_warn(p, &w->part, "other collections refer to it, perhaps ones that stay");
+        dr_warn(w->part.warnings, DR_WARN_AFFECTS_APPLICATION,
+                "other collections refer to it, perhaps ones that stay");
     } else if (c->has_reference) {
         w->part.why =
             dr_plan_text(p, "%s; deleted after the collections that refer to it", w->part.why);

@@ -7,6 +7,7 @@
 
 #include "base/instant.h"
 #include "base/zone.h"
+#include "data/warning.h"
 #include "sql/age/age.h"
 #include "sql/db/script.h"
 #include "sql/legal/legal.h"
@@ -440,8 +441,8 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
     if ((x->seen & ~1U & ~(1U << x->type)) != 0 ||
         (is_epoch && dr_age_first_s(x->age, x->type) > 1 && x->has_placeholder) ||
         (is_epoch && x->seen == 1 && !x->has_placeholder)) {
-        x->warning = dr_arena_printf(x->arena, "rows stay if %s does not hold plausible %s", place,
-                                     dr_time_type_words(x->type));
+        dr_warn(x->warnings, DR_WARN_ITEMS_STAY, "rows stay if %s does not hold plausible %s",
+                place, dr_time_type_words(x->type));
         return rc;
     }
     return rc;
@@ -449,20 +450,20 @@ static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, s
 
 /* A UNION compares as its column does, whether a type or a collation decides that. */
 enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                      const struct dr_sql_column *c, struct dr_arena *a,
-                                      const char **warning_out, struct dr_err *err)
+                                      const struct dr_sql_column *c, struct dr_warnings *warnings,
+                                      struct dr_err *err)
 {
     if (c->logical != DR_LOGICAL_TEXT && !c->ignores_case &&
         dr_sqldb_info(db)->dialect != DR_SQL_SQLITE) {
         return DR_OK;
     }
-    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, a, err);
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
     dr_sql_number(&sql, "SELECT %s FROM %s WHERE 1 = 0 UNION SELECT 'a' UNION SELECT 'A'",
                   c->quoted, t->quoted);
     DR_TRY(sql.rc);
     if (sql.count == 1) {
-        *warning_out = dr_arena_printf(
-            a,
+        dr_warn(
+            warnings, DR_WARN_SELECTS_MORE,
             "the collation of %s.%s ignores case, so a tenant's value also selects other spellings",
             t->name, c->name);
     }
@@ -479,8 +480,7 @@ static enum dr_code settle(struct dr_sqldb *db, struct dr_sql_age *x, struct wri
     x->age->reading = describe(w);
     DR_TRY(add_condition(w, err));
     if (w->tenant != NULL) {
-        DR_TRY(
-            dr_sql_warn_of_spellings(db, w->table, w->tenant, x->arena, &x->tenant_warning, err));
+        DR_TRY(dr_sql_warn_of_spellings(db, w->table, w->tenant, x->warnings, err));
     }
     if (w->sql.len > (size_t)DR_SQL_EXPRESSION_BYTES_MAX / 4 * 3) {
         return dr_fail(err, DR_INPUT,

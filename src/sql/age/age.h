@@ -11,6 +11,7 @@ struct dr_sql_column;
 struct dr_sql_table;
 
 struct dr_sql_age {
+    struct dr_warnings *warnings;
     /* Given. */
     struct dr_age *age;
     struct dr_arena *arena;
@@ -27,14 +28,13 @@ struct dr_sql_age {
     /* Set by dr_sql_age_settle. */
     enum dr_time_type type;
     const char *condition; /* in the form of a session of sqldb.h, and the same in every zone */
-    const char *warning, *tenant_warning; /* or NULL */
 };
 
-/* Sets *warning_out, in the arena, if a tenant's value in this column also selects other spellings.
+/* Warns if a tenant's value in this column also selects other spellings.
  * Reads no row. */
 DR_MUST enum dr_code dr_sql_warn_of_spellings(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                              const struct dr_sql_column *c, struct dr_arena *a,
-                                              const char **warning_out, struct dr_err *err);
+                                              const struct dr_sql_column *c,
+                                              struct dr_warnings *warnings, struct dr_err *err);
 
 /* Finds out what the column holds. */
 DR_MUST enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x,

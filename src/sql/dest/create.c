@@ -4,6 +4,7 @@
 #include "base/named.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "sql/dest/dest_private.h"
 #include <stdio.h>
 #include <text/sql/dest/readers.sql.h>
@@ -105,7 +106,7 @@ static enum dr_code add_history_create(struct dr_sqldb *db, const struct dr_sql_
 
 enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, const char *table,
                                        const char *parent, struct dr_arena *a,
-                                       const char **warning_out, struct dr_err *err)
+                                       struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, a, err);
     dr_sql_bind_text(&x, schema);
@@ -121,8 +122,9 @@ enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema, 
             "create it on each subscriber and then here, as docs/guides/sql.md describes",
             schema, table);
     }
-    *warning_out = "new tables are published; if a replication slot feeds a PostgreSQL subscriber, "
-                   "create them there first";
+    dr_warn(warnings, DR_WARN_AFFECTS_APPLICATION,
+            "new tables are published; if a replication slot feeds a PostgreSQL subscriber, "
+            "create them there first");
     return DR_OK;
 }
 

@@ -124,8 +124,7 @@ static enum dr_code create_table(const struct dr_dest *d, const struct dr_sql_sh
     if (table != NULL) {
         return DR_OK;
     }
-    DR_TRY(
-        dr_dest_check_subscribers(d->db, to.schema, to.table, NULL, a, &(const char *){NULL}, err));
+    DR_TRY(dr_dest_check_subscribers(d->db, to.schema, to.table, NULL, a, NULL, err));
     DR_TRY(dest_add_create(d->db, to.schema, shape, &x.text, err));
     if (x.is_pg && from->url != NULL) {
         DR_TRY(dr_sqldb_open(from->url, &source, err));

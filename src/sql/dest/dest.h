@@ -19,11 +19,11 @@ struct dr_dest_survey {
     /* A NULL schema is filled in: from "schema.table" if `may_split`, or else from the URL. */
     struct dr_dest_table dest;
     bool may_split;
-    bool is_missing;        /* out: the table will be created */
-    bool takes_doubles;     /* out: no unique key keeps a row from being written twice */
-    const char *new_ledger; /* out: the name of the ledger if it will be created, or NULL */
-    const char *warning;    /* out: for the plan, or NULL */
-    const char *identity;   /* out: the words of a server's database, or NULL */
+    bool is_missing;              /* out: the table will be created */
+    bool takes_doubles;           /* out: no unique key keeps a row from being written twice */
+    const char *new_ledger;       /* out: the name of the ledger if it will be created, or NULL */
+    struct dr_warnings *warnings; /* out */
+    const char *identity;         /* out: the words of a server's database, or NULL */
 };
 /* DR_REFUSED if the move or its rollback would fail. Only reads. Texts are in the arena. */
 DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a,
@@ -32,11 +32,11 @@ DR_MUST enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a
 /* ---- any new table for archived rows; both only read, and only on PostgreSQL ---- */
 
 struct dr_sqldb;
-/* DR_REFUSED if the table would stop a subscriber. If it might, *warning_out gets a static text.
+/* DR_REFUSED if the table would stop a subscriber. Warns if it might.
  * `parent` is NULL, or the quoted table of which it is a partition. */
 DR_MUST enum dr_code dr_dest_check_subscribers(struct dr_sqldb *db, const char *schema,
                                                const char *table, const char *parent,
-                                               struct dr_arena *a, const char **warning_out,
+                                               struct dr_arena *a, struct dr_warnings *warnings,
                                                struct dr_err *err);
 /* Turns the CREATE TABLE in `sql` into one statement that also closes `to` to all roles that may
  * not read `from`. `source` is that table's PostgreSQL database; if it is NULL, none may. */

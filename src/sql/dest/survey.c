@@ -7,6 +7,7 @@
 
 #include "base/url.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "obs/log.h"
 #include "sql/db/identity.h"
 #include "sql/db/sqldb_catalog.h"
@@ -24,7 +25,6 @@ struct survey {
     struct dr_sql_table *table, *ledger; /* NULL: missing */
     json_t *schema;
     struct dr_sql_shape shape;
-    struct dr_str warning;
 };
 
 static const struct {
@@ -43,11 +43,6 @@ static const struct {
                        "WHERE i.seqno = 0 AND i.name = ?3 COLLATE NOCASE UNION ALL SELECT 1 FROM "
                        "pragma_table_info(?2, ?1) WHERE pk = 1 AND name = ?3 COLLATE NOCASE"},
 };
-
-static void begin_warning(struct survey *x)
-{
-    dr_str_add(&x->warning, x->warning.len > 0 ? "; " : "");
-}
 
 /* ---- where it is ---- */
 
@@ -239,11 +234,9 @@ static enum dr_code judge_difference(struct survey *x, const json_t *d, struct d
     const char *kind = dr_json_get_string(d, "kind");
     if (strcmp(kind, dr_difference_name(DR_COLUMN_RETYPED)) == 0 &&
         x->dialect == x->from->dialect) {
-        begin_warning(x);
-        dr_str_addf(
-            &x->warning,
-            "column %s is %s in the history table, not %s, and rows that it would alter stay",
-            column, dr_json_get_string(d, "to"), dr_json_get_string(d, "from"));
+        dr_warn(x->s->warnings, DR_WARN_ITEMS_STAY,
+                "column %s is %s in the history table, not %s, and rows that it would alter stay",
+                column, dr_json_get_string(d, "to"), dr_json_get_string(d, "from"));
     }
     if (!json_is_false(json_object_get(d, "settled"))) {
         return DR_OK;
@@ -325,10 +318,9 @@ static enum dr_code check_key(struct survey *x, struct dr_err *err)
         DR_TRY(sql.rc);
     }
     if (!has_index) {
-        begin_warning(x);
-        dr_str_addf(&x->warning,
-                    "the history table has no index on %s, so each batch reads all of it",
-                    x->shape.column[x->shape.key.at[0]].name);
+        dr_warn(x->s->warnings, DR_WARN_NEEDS_INDEX,
+                "the history table has no index on %s, so each batch reads all of it",
+                x->shape.column[x->shape.key.at[0]].name);
     }
     return DR_OK;
 }
@@ -492,15 +484,10 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
                        "the table " DEST_LEDGER " has no transactions; give it ENGINE=InnoDB");
     }
     DR_TRY(x->table != NULL ? check_table(x, err) : check_name_free(x, err));
-    const char *warning = NULL;
     if (x->table == NULL || x->ledger == NULL) {
         DR_TRY(dr_dest_check_subscribers(x->db, to->schema,
                                          x->table == NULL ? to->table : DEST_LEDGER, NULL, x->arena,
-                                         &warning, err));
-    }
-    if (warning != NULL) {
-        begin_warning(x);
-        dr_str_add(&x->warning, warning);
+                                         x->s->warnings, err));
     }
     return check_privileges(x, err);
 }
@@ -519,6 +506,7 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
 {
     char shown[SHOWN_BYTES];
     struct survey x = {.s = s, .arena = a};
+    s->warnings = dr_warnings_create(a);
     enum dr_code rc = describe_source(&x, err);
     if (rc == DR_OK && (rc = check_destination(&x, err)) != DR_OK) {
         dr_wrap(err, "history table %s in %s", s->dest.table,
@@ -527,11 +515,6 @@ enum dr_code dr_dest_survey(struct dr_dest_survey *s, struct dr_arena *a, struct
     s->is_missing = x.table == NULL;
     s->new_ledger = x.ledger == NULL ? DEST_LEDGER : NULL;
     s->takes_doubles = x.shape.key.count == 0 || (x.table != NULL && find_moved_unique(&x) == NULL);
-    s->warning = x.warning.len == 0 ? NULL : dr_arena_strdup(a, dr_str_text(&x.warning));
-    if (rc == DR_OK && (x.warning.len > 0 && s->warning == NULL)) {
-        rc = dr_fail_nomem(err);
-    }
-    dr_str_fini(&x.warning);
     json_decref(x.schema);
     dr_sql_table_destroy(x.ledger);
     dr_sql_table_destroy(x.table);

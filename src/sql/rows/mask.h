@@ -11,8 +11,7 @@ struct dr_sql_mask_survey {
     const char *schema, *table;
     struct dr_masks masks; /* names and texts become what the server calls them */
     const char *unmasked;  /* out: a checked expression for the rows that have a value to mask */
-    const char **warning;  /* out */
-    size_t warning_count;
+    struct dr_warnings *warnings;
 };
 /* DR_REFUSED, with the column and the remedy, if a mask does not fit the table. Only reads. The
  * texts live in the arena. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/rows/mask_private.h"
@@ -18,7 +19,6 @@ struct surveying {
     struct dr_arena *arena;
     const struct dr_mask **mask_of; /* for each column of the table, or NULL */
     struct dr_str sql;
-    size_t warning_room;
     struct dr_err *err;
 };
 
@@ -26,13 +26,6 @@ static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, c
 {
     return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s", x->table->schema,
                    x->table->name, c->name, why);
-}
-
-static void warn(struct surveying *x, const char *text)
-{
-    struct dr_sql_mask_survey *s = x->survey;
-    DR_ARRAY_GROW_IN(x->arena, s->warning, s->warning_count, x->warning_room);
-    s->warning[s->warning_count++] = text;
 }
 
 static bool has_column(const struct dr_sql_columns *list, uint32_t column)
@@ -243,18 +236,17 @@ static void warn_of_value(struct surveying *x, const struct dr_sql_column *c, co
     struct dr_err ignored = {0};
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(x->db, NULL, &ignored);
     if (!is_of_declared_type(&q, c, text)) {
-        warn(x,
-             dr_arena_printf(x->arena,
-                             "%s is declared as %.200s, so the application may be unable to read "
-                             "its mask; use %s",
-                             c->name, c->type,
-                             strstr(c->base_type, "bool") != NULL ? "0 or 1" : "a date, or null"));
+        dr_warn(x->survey->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "%s is declared as %.200s, so the application may be unable to read "
+                "its mask; use %s",
+                c->name, c->type,
+                strstr(c->base_type, "bool") != NULL ? "0 or 1" : "a date, or null");
     }
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
         if (lacks_parent(&q, &t->foreign_key[i], (uint32_t)(c - t->column), text)) {
-            warn(x, dr_arena_printf(
-                        x->arena, "the mask of %s breaks a foreign key, because %s has no such row",
-                        c->name, t->foreign_key[i].parent_table));
+            dr_warn(x->survey->warnings, DR_WARN_AFFECTS_APPLICATION,
+                    "the mask of %s breaks a foreign key, because %s has no such row", c->name,
+                    t->foreign_key[i].parent_table);
         }
     }
 }
@@ -326,11 +318,10 @@ static enum dr_code check_index(struct surveying *x, const struct dr_sql_index *
                                       index->name, DR_MASK_PREFIX_BYTES + DR_MASK_DIGITS_MIN));
     }
     if (found[APART_BY_VALUE] != NULL) {
-        warn(x, dr_arena_printf(
-                    x->arena,
-                    "%s is unique, so a value that returns after it was hashed cannot be masked "
-                    "again; random has no such limit",
-                    found[APART_BY_VALUE]->name));
+        dr_warn(x->survey->warnings, DR_WARN_UNIQUE_HASH,
+                "%s is unique, so a value that returns after it was hashed cannot be masked "
+                "again; random has no such limit",
+                found[APART_BY_VALUE]->name);
     }
     return DR_OK;
 }
@@ -404,7 +395,6 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
                                 struct dr_arena *a, struct dr_err *err)
 {
     struct surveying x = {.db = db, .survey = s, .arena = a, .err = err};
-    s->warning_count = 0;
     DR_TRY(dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err));
     x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
     enum dr_code rc = check_all(&x);

@@ -27,7 +27,8 @@ struct selection_list {
     const char **literal;                  /* `parts` for each key; dr_free */
     size_t literal_count, room;
     uint64_t long_count, round_count; /* integers of over 15 digits; those with only zeros there */
-    const char *warning[DR_SQL_WARNING_KINDS];
+    struct dr_warnings *warnings;
+    bool has_empty_keys;
 };
 /* Fills a list whose table and arena are set. The keys end up sorted and without repetitions. */
 enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_selection *s,

@@ -6,6 +6,7 @@
 
 #include "base/csv.h"
 #include "base/text.h"
+#include "data/warning.h"
 #include "sql/select/select_private.h"
 
 enum { TITLE_ROWS_MAX = 20 };
@@ -109,9 +110,9 @@ static enum dr_code skip_other_header(struct csv *c, bool *is_skipped_out, struc
     *is_skipped_out = has_letters && !is_key_row(c) &&
                       strpbrk(dr_csv_cell(&c->row, c->position[0]), "0123456789") == NULL;
     if (*is_skipped_out && l->heading[0] == NULL) {
-        l->warning[DR_SQL_WARNS_OF_HEADING] = dr_arena_printf(
-            l->arena, "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
-            dr_csv_cell(&c->row, 0), l->column[0]->name);
+        dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "line %zu of the list, \"%.60s\", is taken for a heading of %s", c->row.line,
+                dr_csv_cell(&c->row, 0), l->column[0]->name);
     }
     return DR_OK;
 }
@@ -169,9 +170,10 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
         cell[k] = dr_csv_cell(&c->row, c->position[k]);
         is_empty = is_empty && *cell[k] == '\0';
     }
-    if (is_empty && l->warning[DR_SQL_WARNS_OF_EMPTY_KEYS] == NULL) {
-        l->warning[DR_SQL_WARNS_OF_EMPTY_KEYS] = dr_arena_printf(
-            l->arena, "rows of the list without a key are skipped, first in line %zu", c->row.line);
+    if (is_empty && !l->has_empty_keys) {
+        l->has_empty_keys = true;
+        dr_warn(l->warnings, DR_WARN_NOT_FOUND,
+                "rows of the list without a key are skipped, first in line %zu", c->row.line);
     }
     /* Files that were joined repeat their header. */
     const bool is_repeated =

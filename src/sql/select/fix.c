@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/unicode.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
@@ -97,9 +98,9 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
             "where: it reads a text as a number or date, which fails for some rows, so "
             "the server would refuse the DELETE; put the value in quotes, as in code = '0'");
     }
-    x->fixed->warning[DR_SQL_WARNS_OF_CONVERSION] =
-        "the expression reads a text as a number or date, which fails for some rows; "
-        "such a text counts as 0 or NULL. Write code = '0' to compare texts";
+    dr_warn(x->selection->warnings, DR_WARN_SELECTS_MORE,
+            "the expression reads a text as a number or date, which fails for some rows; "
+            "such a text counts as 0 or NULL. Write code = '0' to compare texts");
     if (dr_sqldb_info(x->db)->is_mysql) {
         x->verdict.why = "the expression converts texts";
         dr_str_clear(&x->verdict.asked_again);
@@ -380,7 +381,8 @@ static enum dr_code collect_listed(struct fixing *x, struct dr_err *err)
 static enum dr_code read_list(struct fixing *x, struct dr_err *err)
 {
     struct selection_list *l = &x->list;
-    *l = (struct selection_list){.table = x->table, .arena = x->arena};
+    *l = (struct selection_list){
+        .table = x->table, .arena = x->arena, .warnings = x->selection->warnings};
     DR_TRY(selection_list_read(l, x->selection, err));
     bool is_indexed = x->selection->allows_scan;
     const char *names = "";
@@ -406,9 +408,6 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
     }
     x->verdict.why = "they are listed";
     x->fixed->listed = l->parts == 0 ? 0 : l->literal_count / l->parts;
-    for (int i = 0; i < DR_SQL_WARNING_KINDS; i++) {
-        x->fixed->warning[i] = l->warning[i] != NULL ? l->warning[i] : x->fixed->warning[i];
-    }
     x->fixed->list_columns = names;
     return DR_OK;
 }
@@ -480,10 +479,10 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
     /* MySQL looks a TIMESTAMP up by its local time, so no batch finds such a parent's cutoff. */
     for (uint32_t i = 0; x->ranking.is_mysql && s->zone != NULL && i < x->ranking.by; i++) {
         if (strcmp(x->ranking.part[i]->base_type, "timestamp") == 0 && !strchr("+-", *s->zone)) {
-            x->fixed->warning[DR_SQL_WARNS_OF_REPEATED_HOUR] =
-                "a parent's TIMESTAMP may lie in the hour that the clock repeats, and its rows "
-                "then stay; to reach them, write the job's times in UTC and add "
-                "--where-timezone UTC";
+            dr_warn(x->selection->warnings, DR_WARN_ITEMS_STAY,
+                    "a parent's TIMESTAMP may lie in the hour that the clock repeats, and its rows "
+                    "then stay; to reach them, write the job's times in UTC and add "
+                    "--where-timezone UTC");
         }
     }
     return DR_OK;

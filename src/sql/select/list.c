@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/array.h"
+#include "data/warning.h"
 #include "sql/select/select_private.h"
 
 enum { KEY_BYTES_MAX = 4096, SPREADSHEET_DIGITS = 15, ROUND_IDS_MIN = 3, UUID_DIGITS = 32 };
@@ -260,9 +261,9 @@ enum dr_code selection_list_read(struct selection_list *l, const struct dr_sql_s
     }
     l->literal_count = kept;
     if (l->long_count >= ROUND_IDS_MIN && l->round_count == l->long_count) {
-        l->warning[DR_SQL_WARNS_OF_ROUNDING] =
-            "all listed ids have only zeros after their 15th digit; a spreadsheet may "
-            "have rounded them";
+        dr_warn(l->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "all listed ids have only zeros after their 15th digit; a spreadsheet may "
+                "have rounded them");
     }
     return DR_OK;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/zone.h"
+#include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/purge_spec.h"
@@ -164,7 +165,7 @@ static bool has_token(const char *where, const char *pattern, const char *next)
  * MariaDB too. That stays wherever it gave a result, and where the name begins a comparison: a
  * column that was renamed must not turn into a text. */
 static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const char **out,
-                              const char **warning_out, struct dr_err *err)
+                              struct dr_err *err)
 {
     const char *written = m->written;
     const bool is_pg = is_postgres(m);
@@ -179,18 +180,21 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
         rc = dr_sql_translate(&reading, "where", written, a, out, err);
     }
     if (rc == DR_OK && was_allowed && strcmp(*out, written) != 0) {
-        *warning_out = "the expression is read with the server's settings, unlike in drover 0.2; "
-                       "see \"evaluated as\"";
+        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "the expression is read with the server's settings, unlike in drover 0.2; "
+                "see \"evaluated as\"");
     }
     if (dr_sql_has_mode(&reading, "ORACLE") ||
         dr_sql_has_mode(&reading, "PAD_CHAR_TO_FULL_LENGTH")) {
-        *warning_out = "the expression is evaluated without the modes ORACLE and "
-                       "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode";
+        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "the expression is evaluated without the modes ORACLE and "
+                "PAD_CHAR_TO_FULL_LENGTH of the server's sql_mode");
     }
     if (was_allowed && is_pg &&
         has_token(written, "'[0-9]?([0-9])[-/.]+([0-9])[-/.][0-9][0-9][' ]*", NULL)) {
-        *warning_out = "a date with a two-digit year is read in the order of the server's "
-                       "DateStyle; write it as 2024-01-31";
+        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "a date with a two-digit year is read in the order of the server's "
+                "DateStyle; write it as 2024-01-31");
     }
     if (rc == DR_OK && is_in_doubt &&
         !has_token(written, "\"*", "= < > ! . is in not like between regexp rlike")) {
@@ -199,9 +203,11 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     if (rc == DR_OK && is_in_doubt && !reading.quotes_enclose_names) {
         return dr_sql_translate(&reading, "where", written, a, out, err);
     }
-    *warning_out = is_in_doubt ? "double quotes enclose a name here, but a text in the server's "
-                                 "own client; write `name` or 'text'"
-                               : *warning_out;
+    if (is_in_doubt) {
+        dr_warn(m->warnings, DR_WARN_AMBIGUOUS_INPUT,
+                "double quotes enclose a name here, but a text in the server's "
+                "own client; write `name` or 'text'");
+    }
     return rc;
 }
 
@@ -213,6 +219,6 @@ enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a, stru
     m->clock = (struct dr_sql_clock){.dialect = dialect, .accepts = accepts, .arg = m};
     DR_TRY(is_file ? read_own_clock(m, a, err) : read_server_clock(m, a, err));
     DR_TRY(is_file ? dr_sql_translate(&sqlite, "where", m->written, a, &m->translated, err)
-                   : translate(m, a, &m->translated, &m->warning, err));
+                   : translate(m, a, &m->translated, err));
     return dr_sql_clock_fix(&m->clock, m->translated, a, &m->fixed, err);
 }

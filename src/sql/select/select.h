@@ -37,16 +37,16 @@ bool dr_sql_has_mode(const struct dr_sql_reading *reading, const char *mode);
 struct dr_sql_column;
 struct dr_sql_table;
 
-/* Set the first four fields. */
+/* Set the first five fields. */
 struct dr_sql_moment {
     struct dr_sqldb *db; /* may be NULL for SQLite */
     const char *from;    /* the table, as SQL */
     const char *written;
-    const char *named_zone; /* NULL: that of a new session */
+    const char *named_zone;       /* NULL: that of a new session */
+    struct dr_warnings *warnings; /* may be NULL */
     struct dr_sql_clock clock;
     const char *translated;
-    const char *fixed;   /* the same with constants in place of the clock */
-    const char *warning; /* or NULL */
+    const char *fixed; /* the same with constants in place of the clock */
 };
 /* Reads an expression as the database's own client would now. Texts live in the arena. Blocks. */
 DR_MUST enum dr_code dr_sql_moment_fix(struct dr_sql_moment *m, struct dr_arena *a,
@@ -79,6 +79,7 @@ void dr_sql_key_add_literal(const struct dr_sql_table *t, const struct dr_sql_co
                             const char *cell, struct dr_str *sql);
 
 struct dr_sql_selection {
+    struct dr_warnings *warnings; /* may be NULL */
     const char *schema, *table;
     const char *where;    /* translated, and fixed at its moment; NULL: only the list selects */
     const char *unmasked; /* a checked condition that the rows must meet too, or NULL */
@@ -110,17 +111,6 @@ struct dr_sql_selection {
     bool pins_values; /* such a slice names a row only while it is unchanged */
 };
 
-/* Each kind of warning has a place of its own, so that none hides another. */
-enum dr_sql_warning {
-    DR_SQL_WARNS_OF_UNCHECKED,
-    DR_SQL_WARNS_OF_CONVERSION,
-    DR_SQL_WARNS_OF_REPEATED_HOUR,
-    DR_SQL_WARNS_OF_HEADING,
-    DR_SQL_WARNS_OF_EMPTY_KEYS,
-    DR_SQL_WARNS_OF_ROUNDING,
-    DR_SQL_WARNING_KINDS
-};
-
 /* All texts live in the arena. */
 struct dr_sql_fixed {
     const char *why;          /* the keys were fixed; NULL: they need not be, and nothing was */
@@ -133,9 +123,8 @@ struct dr_sql_fixed {
     const char *asked_again;  /* the part of the expression that each slice repeats, or NULL */
     const char *watched;      /* columns whose change spares a row, or NULL */
     bool has_key;             /* the slices name rows by a key, or by SQLite's rowid */
-    const char *key[DR_KEY_PARTS_MAX + 1];     /* the key's columns; ends with NULL */
-    const char *index_advice;                  /* for keep_newest, or NULL */
-    const char *warning[DR_SQL_WARNING_KINDS]; /* each may be NULL */
+    const char *key[DR_KEY_PARTS_MAX + 1]; /* the key's columns; ends with NULL */
+    const char *index_advice;              /* for keep_newest, or NULL */
 };
 
 /* Fixes the keys if there is a list, or if the expression could select other rows while the purge

@@ -8,6 +8,7 @@
 #include <text/sql/walk/sight_tables.sql.h>
 
 #include "base/words.h"
+#include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
@@ -51,7 +52,7 @@ enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,
 }
 
 enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t, const char *where,
-                               json_t *moment, struct dr_err *err)
+                               json_t *moment, struct dr_warnings *warnings, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
     const char *sight = t->has_row_security ? ask(&x, sight_policies_sql, t->schema, t->name) : "";
@@ -67,12 +68,10 @@ enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t
         if (strcmp(name, t->name) == 0 || !dr_sql_reads_table(where, name)) {
             continue;
         }
-        const char *before = dr_json_get_text(moment, "warning");
-        json_t *warning = json_sprintf(
-            "%s%srow security applies to %s, which the expression reads: it finds only the rows "
-            "that this login sees, so NOT EXISTS or NOT IN may select too much",
-            dr_or_empty(before), before == NULL ? "" : "; ", dr_sql_cell(&secured, i, 1));
-        DR_TRY(dr_json_set(moment, "warning", warning, err));
+        dr_warn(warnings, DR_WARN_SELECTS_MORE,
+                "row security applies to %s, which the expression reads: it finds only the rows "
+                "that this login sees, so NOT EXISTS or NOT IN may select too much",
+                dr_sql_cell(&secured, i, 1));
     }
     return x.rc;
 }

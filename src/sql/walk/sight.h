@@ -7,10 +7,13 @@
 #include "sql/table/table.h"
 #include "sql/walk/undo_check.h"
 
-/* For a plan. Notes the table's policies in `moment`, and adds to its "warning" the other tables
+struct dr_warnings;
+
+/* For a plan. Notes the table's policies in `moment`, and warns of the other tables
  * with row security that a subquery of `where` reads. */
 DR_MUST enum dr_code dr_sql_sight_note(struct dr_sqldb *db, const struct dr_sql_table *t,
-                                       const char *where, json_t *moment, struct dr_err *err);
+                                       const char *where, json_t *moment,
+                                       struct dr_warnings *warnings, struct dr_err *err);
 
 /* The rows that WITH CHECK would keep a rollback from putting back. */
 DR_MUST enum dr_code dr_sql_sight_misfits(const struct dr_sql_undo_check_table *t,

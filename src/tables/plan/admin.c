@@ -2,6 +2,7 @@
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
+#include "data/warning.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
@@ -39,20 +40,22 @@ bool table_plan_accepts(const struct dr_table_job *job, const char *name)
 
 void table_plan_add_warnings(struct table_plan_planner *p)
 {
-    const json_t *warnings = json_object_get(p->plan->extra, "warnings");
-    for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(warnings); i++) {
-        dr_plan_add_scope(p->plan, "warning", "%s", json_string_value(json_array_get(warnings, i)));
+    if (p->plan->step_count == 0) {
+        return;
     }
+    dr_warnings_add_json(p->plan->warnings, json_object_get(p->plan->extra, "warnings"));
     const json_t *limits = json_object_get(p->plan->extra, "limits");
-    for (size_t i = 0; p->plan->step_count > 0 && i < json_array_size(limits); i++) {
+    for (size_t i = 0; i < json_array_size(limits); i++) {
         const char *name = dr_json_get_string(json_array_get(limits, i), "name");
         const char *effect = dr_json_get_string(json_array_get(limits, i), "effect");
         if (name[0] == '\0') {
-            dr_plan_add_scope(p->plan, "warning", "%s", effect);
+            dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "%s", effect);
         } else if (table_plan_accepts(p->job, name)) {
             dr_plan_add_scope(p->plan, "accepted", "%s: %s", name, effect);
         } else {
-            dr_plan_add_unaccepted(p->plan, name, effect);
+            struct dr_warning *w = dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
+                                           "--accept %s  -- %s", name, effect);
+            w->accept = name;
         }
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/words.h"
+#include "data/warning.h"
 #include "shards/manticore_command.h"
 #include "tables/catalog/record.h"
 #include "tables/manticore/copies.h"
@@ -157,9 +158,9 @@ static enum dr_code check_node_ports(struct table_plan_planner *p, uint32_t node
                 : ". Shards that are too large for --fence-ms get a cluster of their own");
     }
     if (ports > 0 && added->back > 0 && with_rollback > ports) {
-        dr_plan_add_scope(p->plan, "warning",
-                          "a rollback may need %zu replication ports on %s, which has %zu",
-                          with_rollback, n->name, ports);
+        dr_warn(p->plan->warnings, DR_WARN_INCOMPLETE_UNDO,
+                "a rollback may need %zu replication ports on %s, which has %zu", with_rollback,
+                n->name, ports);
     }
     return DR_OK;
 }
@@ -204,11 +205,11 @@ static void warn_of_updates(struct table_plan_planner *p)
     }
     json_decref(groups);
     if (has_large) {
-        dr_plan_add_scope(p->plan, "warning",
-                          "%s has run UPDATE statements, and one that sets a string, JSON or "
-                          "multi-value column can deadlock a shard that is being sent; pause them "
-                          "until the job ends, or raise --fence-ms until this warning is gone",
-                          updating->name);
+        dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "%s has run UPDATE statements, and one that sets a string, JSON or "
+                "multi-value column can deadlock a shard that is being sent; pause them "
+                "until the job ends, or raise --fence-ms until this warning is gone",
+                updating->name);
     }
     if (has_small) {
         dr_plan_add_scope(p->plan, "writes",

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "data/warning.h"
 #include "tables/catalog/record.h"
 
 enum { ABOUT_HOLDERS_MAX = 40 };
@@ -247,11 +248,10 @@ static void describe_nodes(const struct table_plan_planner *p, struct dr_str *ou
                     node->is_alive ? ""
                                    : ", does not answer: its copies are made anew from others");
         if (node->is_leaving && !node->is_alive) {
-            dr_plan_add_scope(
-                p->plan, "warning",
-                "node %s is given up; if it returns, keep applications away from it until "
-                "drover cleanup --leftovers has emptied it, or their writes can be lost",
-                node->name);
+            dr_warn(p->plan->warnings, DR_WARN_DATA_AT_RISK,
+                    "node %s is given up; if it returns, keep applications away from it until "
+                    "drover cleanup --leftovers has emptied it, or their writes can be lost",
+                    node->name);
         }
     }
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "shards/plain.h"
 #include "tables/runner/fleet_private.h"
 
@@ -11,7 +12,7 @@ struct front_survey {
     const json_t *request, *record, *nodes;
     struct dr_shard_id id;
     uint32_t front_count;
-    json_t *warnings;
+    struct dr_warnings *warnings;
     json_t *limits; /* belongs to the survey */
 };
 
@@ -22,11 +23,9 @@ static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, s
                                            dr_json_get_string(v->request, "extra"), &facts, err);
     const json_t *loose = json_object_get(facts, "loose");
     for (size_t i = 0; i < json_array_size(loose); i++) {
-        dr_json_push(
-            &v->warnings,
-            json_sprintf(
+        dr_warn(v->warnings, DR_WARN_AFFECTS_APPLICATION,
                 "the unique index on %s lacks the shard key, so it holds only within each shard",
-                json_string_value(json_array_get(loose, i))));
+                json_string_value(json_array_get(loose, i)));
     }
     return rc;
 }
@@ -37,9 +36,10 @@ static enum dr_code warn_of_deadlocks(struct front_survey *v, struct dr_store *n
     uint32_t wait_s = 0;
     enum dr_code rc = dr_front_slow_deadlock_s(node, &wait_s, err);
     if (wait_s > 0) {
-        dr_json_push(&v->warnings, json_sprintf("a deadlock across nodes lasts %u s; set "
-                                                "innodb_lock_wait_timeout = 8 on node %s",
-                                                wait_s, name));
+        dr_warn(v->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "a deadlock across nodes lasts %u s; set "
+                "innodb_lock_wait_timeout = 8 on node %s",
+                wait_s, name);
     }
     return rc;
 }
@@ -51,8 +51,8 @@ static enum dr_code try_change(struct front_survey *v, struct dr_store *s, const
     enum dr_code rc = dr_front_try_change(s, &v->id, dr_json_get_string(v->request, "do"),
                                           v->front_count == 1, err);
     if (rc == DR_BUSY) {
-        dr_json_push(&v->warnings,
-                     json_sprintf("the statement could not be tried on %s: %s", node, err->msg));
+        dr_warn(v->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "the statement could not be tried on %s: %s", node, err->msg);
         dr_err_clear(err);
         return DR_OK;
     }
@@ -118,7 +118,7 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
         return dr_fail(err, DR_REFUSED, "%s: %s. If replication is safe, add --accept replicas",
                        name, risk.effect);
     }
-    dr_json_push(&v->warnings, json_sprintf("%s: %s", name, risk.effect));
+    dr_warn(v->warnings, DR_WARN_AFFECTS_APPLICATION, "%s: %s", name, risk.effect);
     return DR_OK;
 }
 
@@ -141,13 +141,15 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     if (v.front_count == 0 || (strcmp(engine, "postgres") != 0 && strcmp(engine, "mysql") != 0)) {
         return DR_OK;
     }
-    v.warnings = json_array();
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    v.warnings = dr_warnings_create(arena);
     if (has_new_front) {
         (void)json_object_set_new(survey, "limits", json_array()); /* NULL fails at the first one */
         v.limits = json_object_get(survey, "limits");
-        dr_json_push(&v.warnings, json_sprintf("a dump of a front has none of the rows of %s; back "
-                                               "up the nodes (docs/guides/fronts.md)",
-                                               v.id.table));
+        dr_warn(v.warnings, DR_WARN_DATA_AT_RISK,
+                "a dump of a front has none of the rows of %s; back "
+                "up the nodes (docs/guides/fronts.md)",
+                v.id.table);
     }
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < json_array_size(v.nodes); i++) {
@@ -162,9 +164,8 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
         }
     }
     if (rc != DR_OK) {
-        json_decref(v.warnings);
         dr_wrap(err, "%s", v.id.table);
         return rc;
     }
-    return dr_json_set(survey, "warnings", v.warnings, err);
+    return dr_json_set(survey, "warnings", dr_warnings_to_json(v.warnings), err);
 }

@@ -3,6 +3,8 @@
 /* Metadata of a cluster: chunks, epochs, moves, connections. */
 #include "adapters/mongodb/survey_help.h"
 
+#include "data/warning.h"
+
 /* ---- layout ---- */
 
 static void expect_chunks_of_ranged(void)
@@ -26,7 +28,7 @@ static void expect_chunks_of_ranged(void)
     assert_int_equal(c->rows_matched, 100);
     assert_string_equal(c->chunk[0].node, c->chunk[1].node);
     assert_string_not_equal(c->chunk[0].node, c->chunk[2].node);
-    assert_null(c->warning);
+    assert_null(dr_warnings_join(c->warnings));
     assert_string_equal(extra_text("t.r", "kind"), "sharded");
 }
 

@@ -3,6 +3,8 @@
 /* A replica set with access control, and logins that lack a right. */
 #include "adapters/mongodb/walk_help.h"
 
+#include "data/warning.h"
+
 /* The login has one built-in role on the database "shop". */
 static struct world *begin_as(const char *role)
 {
@@ -93,7 +95,7 @@ static void health_that_may_not_be_read_is_a_warning(void **state)
     (void)state;
     struct world *w = begin_as("readWrite");
     must(w, dr_store_survey(w->s, "shop", NULL, &survey, &w->err));
-    assert_has(survey->collection[0].warning, "serverStatus");
+    assert_has(dr_warnings_join(survey->collection[0].warnings), "serverStatus");
     must(w, dr_store_health(w->s, "a", &health, &w->err));
     assert_true(health.is_ok);
     dr_survey_destroy(survey);

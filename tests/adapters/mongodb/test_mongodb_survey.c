@@ -3,6 +3,8 @@
 /* Survey, strategies of filters, health, commands and status documents. */
 #include "adapters/mongodb/survey_help.h"
 
+#include "data/warning.h"
+
 /* ---- survey ---- */
 
 static void views_and_the_like_are_never_erased(void **state)
@@ -21,7 +23,7 @@ static void views_and_the_like_are_never_erased(void **state)
     assert_true(collection("k.system.views")->is_system);
     assert_string_equal(extra_text("k.ts", "kind"), "timeseries");
     assert_non_null(extra_text("k.ts", "why_not"));
-    assert_non_null(collection("k.ts")->warning);
+    assert_non_null(dr_warnings_join(collection("k.ts")->warnings));
     assert_string_equal(extra_text("k.cap", "kind"), "capped");
     assert_null(extra_text("k.cap", "why_not"));
     assert_null(extra_text("k.plain", "why_not"));
@@ -36,7 +38,7 @@ static void a_capped_collection_cannot_be_erased_before_5_0_7(void **state)
     reopen_as("5.0.3", 13);
     look("{'database': 't'}");
     assert_has(extra_text("t.cap", "why_not"), "5.0.7");
-    assert_has(collection("t.cap")->warning, "capped");
+    assert_has(dr_warnings_join(collection("t.cap")->warnings), "capped");
     reopen_as("5.0.10", 13);
     look("{'database': 't'}");
     assert_null(extra_text("t.cap", "why_not"));
@@ -56,8 +58,8 @@ static void a_size_that_cannot_be_had_is_a_warning_and_the_chunk_stays(void **st
     assert_false(c->chunk[1].is_rows_known);
     assert_true(c->chunk[2].is_rows_known);
     assert_int_equal(c->chunk[2].rows, 40);
-    assert_has(c->warning, "dataSize");
-    assert_has(c->warning, "cannot say");
+    assert_has(dr_warnings_join(c->warnings), "dataSize");
+    assert_has(dr_warnings_join(c->warnings), "cannot say");
     assert_int_equal(c->rows_total, 100);
 }
 
@@ -82,7 +84,7 @@ static void shards_that_cannot_be_asked_are_told(void **state)
     tell("t", "{'insert': 'u', 'documents': [{'_id': 1}]}");
     (void)fail_command(shard_client("a"), ALWAYS, "serverStatus", "'errorCode': 13");
     look("{'database': 't'}");
-    assert_has(collection("t.u")->warning, "serverStatus");
+    assert_has(dr_warnings_join(collection("t.u")->warnings), "serverStatus");
     assert_non_null(json_object_get(json_object_get(extra, "unreadable"), "a"));
     struct dr_health health;
     must(dr_store_health(store, "a", &health, &err));

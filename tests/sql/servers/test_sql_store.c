@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "data/warning.h"
 #include "sql/servers/sql_store_help.h"
 #include "sql/table/guard.h"
 #include "sql/walk/survey.h"
@@ -307,7 +308,7 @@ static void cascades_and_triggers_are_told_and_refused(void **state)
     assert_string_equal(c[0].obstacles->table, "b");
     assert_true(!c[1].has_triggers && c[1].has_reference);
     assert_true(!c[2].has_triggers && !c[2].has_reference);
-    assert_string_equal(c[2].warning == NULL ? "" : c[2].warning, "");
+    assert_null(dr_warnings_join(c[2].warnings));
     assert_true(c[3].has_triggers && strcmp(c[3].obstacles->text, "d_t") == 0);
     assert_true(c[4].is_view);
     dr_survey_destroy(survey);
@@ -423,7 +424,7 @@ static void tables_are_dropped_empty_and_made_again_alike(void **state)
     run(s, "INSERT INTO shop.x (s) VALUES ('one'), ('two')");
     assert_ok(s, dr_store_survey(s->store, "shop", NULL, &survey, &s->err));
     const struct dr_collection *c = &survey->collection[1];
-    assert_string_equal(c->warning == NULL ? "" : c->warning, "");
+    assert_null(dr_warnings_join(c->warnings));
     assert_non_null(c->create_text);
     assert_fails(s, DR_REFUSED, dr_store_command(s->store, "main", c->drop_text, &s->err));
     run(s, "DELETE FROM shop.x");

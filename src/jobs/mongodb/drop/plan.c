@@ -9,6 +9,7 @@
 
 #include "base/words.h"
 #include "data/document.h"
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "jobs/mongodb/drop/chunk_table.h"
 #include "jobs/mongodb/drop/kind.h"
@@ -101,7 +102,7 @@ static void leave_out_completed(struct dr_plan *p, struct dr_walk *w)
     if (w->count == 0) {
         dr_walk_skip(p, w, why);
     } else if (name_count > 0) {
-        dr_plan_warn(p, &w->part, why);
+        dr_warn(w->part.warnings, DR_WARN_SKIPPED, "%s", why);
     }
 }
 
@@ -251,7 +252,8 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
     };
     walk_once(p, w, name,
               dr_plan_text(p, "temporary index on (%s), made and removed by this plan", field));
-    dr_plan_warn(p, &w->part, "making the temporary index reads every document once: low");
+    dr_warn(w->part.warnings, DR_WARN_SLOW,
+            "making the temporary index reads every document once: low");
     return DR_OK;
 }
 
@@ -349,9 +351,9 @@ static void warn_of_moves(struct dr_plan *p, struct dr_plan_part *part)
     for (size_t i = 0; i < json_array_size(moving); i++) {
         const char *text = json_string_value(json_array_get(moving, i));
         if (text != NULL && strncmp(text, part->collection, length) == 0 && text[length] == ':') {
-            dr_plan_warn(p, part,
-                         dr_plan_text(p, "rebalancing now (%s): waits until that has ended",
-                                      text + length + 1 + (text[length + 1] == ' ')));
+            dr_warn(part->warnings, DR_WARN_WILL_WAIT,
+                    "rebalancing now (%s): waits until that has ended",
+                    text + length + 1 + (text[length + 1] == ' '));
             return;
         }
     }
@@ -384,8 +386,7 @@ static enum dr_code plan_collection(struct dr_plan *p, const struct dr_collectio
         return dr_fail(err, DR_REFUSED, "%s: %s; or name the other collections", c->name, obstacle);
     }
     if (obstacle != NULL && p->request->collections.count == 0) {
-        bool is_said = c->warning != NULL && strstr(c->warning, obstacle) != NULL;
-        dr_walk_skip(p, w, is_said ? "left alone" : obstacle);
+        dr_walk_skip(p, w, obstacle);
         return DR_OK;
     }
     DR_TRY(dr_plan_guard_collection(p, c, err));
@@ -408,7 +409,7 @@ static void drop_database(struct dr_plan *p, struct dr_walk *walks, uint32_t cou
     const char *database = p->request->database;
     for (uint32_t i = 0; i < count; i++) {
         if (!walks[i].is_dropped) {
-            dr_plan_warn(p, &walks[i].part, "the database stays because of it");
+            dr_warn(walks[i].part.warnings, DR_WARN_ITEMS_STAY, "the database stays because of it");
             return;
         }
     }

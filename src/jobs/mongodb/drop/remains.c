@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "data/warning.h"
 #include "jobs/mongodb/drop/kind.h"
 
 enum { NAMES_SHOWN = 20, STORAGE_BYTES_MIN = 1024 * 1024, NUMBER_BYTES = 32 };
@@ -58,8 +59,8 @@ static bool plan_kept(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
         return false;
     }
     if (c->rows_total > 0) {
-        dr_plan_warn(p, &w->part,
-                     dr_plan_text(p, "documents left: %s", dr_plan_count_text(p, c->rows_total)));
+        dr_warn(w->part.warnings, DR_WARN_REMARK, "documents left: %s",
+                dr_plan_count_text(p, c->rows_total));
     }
     return true;
 }
@@ -87,17 +88,16 @@ static bool plan_orphans(struct dr_plan *p, struct dr_walk *w, const json_t *fac
         return false;
     }
     if (json_is_string(found)) {
-        dr_plan_warn(p, &w->part,
-                     dr_plan_text(p,
-                                  "orphans cannot be counted or removed (%s); run "
-                                  "cleanupOrphaned on each shard",
-                                  json_string_value(found)));
+        dr_warn(w->part.warnings, DR_WARN_ITEMS_STAY,
+                "orphans cannot be counted or removed (%s); run "
+                "cleanupOrphaned on each shard",
+                json_string_value(found));
         return true;
     }
     if (orphans > 0) {
-        dr_plan_warn(p, &w->part,
-                     dr_plan_text(p, "orphans of moved chunks: %s, removed by the last step",
-                                  dr_plan_count_text(p, orphans)));
+        dr_warn(w->part.warnings, DR_WARN_REMARK,
+                "orphans of moved chunks: %s, removed by the last step",
+                dr_plan_count_text(p, orphans));
     }
     if (orphans > 0 || w->count > 0) { /* chunks may yet move while the operation runs */
         add_cleanup(p, w);
@@ -113,12 +113,10 @@ static bool plan_storage(struct dr_plan *p, struct dr_walk *w, const json_t *fac
         return false;
     }
     json_t *compact = json_pack("{s:s}", "compact", dr_plan_short_name(p, w->part.surveyed));
-    dr_plan_warn(p, &w->part,
-                 dr_plan_text(p,
-                              "up to %s stay allocated on disk until db.runCommand(%s) is run "
-                              "on each member",
-                              dr_human_bytes(bytes, size, sizeof size),
-                              dr_plan_json_text(p, compact)));
+    dr_warn(w->part.warnings, DR_WARN_REMARK,
+            "up to %s stay allocated on disk until db.runCommand(%s) is run "
+            "on each member",
+            dr_human_bytes(bytes, size, sizeof size), dr_plan_json_text(p, compact));
     return true;
 }
 
@@ -128,11 +126,10 @@ static bool plan_ttl(struct dr_plan *p, struct dr_walk *w, const json_t *facts)
     if (index == NULL || w->count == 0 || p->request->irreversible) {
         return false;
     }
-    dr_plan_warn(p, &w->part,
-                 dr_plan_text(p,
-                              "a rollback leaves out documents that the TTL index %s would "
-                              "delete at once",
-                              index));
+    dr_warn(w->part.warnings, DR_WARN_INCOMPLETE_UNDO,
+            "a rollback leaves out documents that the TTL index %s would "
+            "delete at once",
+            index);
     return true;
 }
 

@@ -5,6 +5,7 @@
 
 #include <text/jobs/mongodb/mask/schema.yaml.h>
 
+#include "data/warning.h"
 #include "engine/plan/mask.h"
 #include "jobs/mongodb/purge/options.h"
 
@@ -54,8 +55,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     {
         const char *field = dr_json_get_text(facts, "absent_field");
         if (field != NULL) {
-            dr_request_warn(r, err, "%s: no document with the field %s was found; check its name",
-                            name, field);
+            dr_warn(r->warnings, DR_WARN_NOT_FOUND,
+                    "%s: no document with the field %s was found; check its name", name, field);
         }
     }
     return DR_OK;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says what a "mongodb.purge" job selects, and leaves the steps to "mongodb.drop". Pure. */
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 #include "jobs/mongodb/purge/kind.h"
 
@@ -7,7 +8,6 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
 {
     json_t *where = json_object_get(facts, "where");
     const json_t *notes = json_object_get(facts, "notes");
-    const json_t *warnings = json_object_get(facts, "warnings");
     const char *age = dr_json_get_text(facts, "age");
     if (where != NULL) {
         dr_plan_add_scope(p, "where", "%s%s: %s", name,
@@ -18,9 +18,7 @@ static void describe_collection(struct dr_plan *p, const char *name, const json_
         dr_plan_add_scope(p, "where", "%s: the chunks of the files selected in %s", name,
                           dr_json_get_text(facts, "chunks_of"));
     }
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
-    }
+    dr_warnings_add_json(p->warnings, json_object_get(facts, "warnings"));
     for (size_t i = 0; i < json_array_size(notes); i++) {
         dr_plan_add_scope(p, "note", "%s.%s: %s", p->request->database, name,
                           json_string_value(json_array_get(notes, i)));

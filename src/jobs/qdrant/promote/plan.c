@@ -2,6 +2,7 @@
 /* Plans one step for all folders, and says what the operator must do around it. Pure. */
 #include "jobs/qdrant/promote/promote_private.h"
 
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 
 enum { GIVE_UP_S = 5 };
@@ -21,11 +22,11 @@ static void add_peers(struct dr_plan *p)
         return;
     }
     promote_print_peers(others, &names);
-    dr_plan_add_scope(p, "warning",
-                      "start no peer yet: a cluster of mixed peers can destroy the collection. "
-                      "Promote %s too, then pass every peer's STORAGE/%s/%s/%s to --confirm with "
-                      "--receipt",
-                      dr_plan_take_text(p, &names), PROMOTE_SAVED, p->target, PROMOTE_RECEIPT);
+    dr_warn(p->warnings, DR_WARN_DATA_AT_RISK,
+            "start no peer yet: a cluster of mixed peers can destroy the collection. "
+            "Promote %s too, then pass every peer's STORAGE/%s/%s/%s to --confirm with "
+            "--receipt",
+            dr_plan_take_text(p, &names), PROMOTE_SAVED, p->target, PROMOTE_RECEIPT);
 }
 
 enum dr_code promote_plan(struct dr_plan *p, struct dr_err *err)
@@ -40,10 +41,10 @@ enum dr_code promote_plan(struct dr_plan *p, struct dr_err *err)
     dr_plan_add_scope(p, "shard key", "%s, for the shards 0 to %lld; no point moves", key,
                       shards - 1);
     add_peers(p);
-    dr_plan_add_scope(p, "warning",
-                      "after the promotion, Qdrant refuses every write that does not send "
-                      "\"shard_key\": %s",
-                      key);
+    dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
+            "after the promotion, Qdrant refuses every write that does not send "
+            "\"shard_key\": %s",
+            key);
     dr_plan_add_scope(p, "clients", PROMOTE_CLIENTS);
     dr_plan_add_scope(p, "snapshots", PROMOTE_SNAPSHOTS);
     if (due == 0) {

@@ -2,6 +2,7 @@
 /* Plans one erase and one verify step for each shard key that has matches. Pure. */
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "engine/request/age.h"
 #include "jobs/qdrant/purge/kind.h"
@@ -74,8 +75,8 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
                        p->target, lossy);
     }
     if (dr_json_get_flag(p->extra, "full_filter")) {
-        dr_plan_add_scope(
-            p, "warning",
+        dr_warn(
+            p->warnings, DR_WARN_NOT_CHECKED_AGAIN,
             "strict mode leaves no room to repeat the filter in a delete, so a point that stops "
             "matching at that moment goes too; raise filter_max_conditions by one to prevent that");
     }
@@ -86,8 +87,8 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
         dr_plan_add_scope(p, "alias of", "%s", d->resolved);
     }
     if (d->lacks_field) {
-        dr_plan_add_scope(p, "warning", "no point has a value in %s; check the name",
-                          p->request->age->column);
+        dr_warn(p->warnings, DR_WARN_NOT_FOUND, "no point has a value in %s; check the name",
+                p->request->age->column);
     }
     json_t *filter = json_object_get(p->request->json, "filter");
     if (filter != NULL) {

@@ -2,6 +2,7 @@
 /* Plans the steps of a copy, and says what the application must do. Pure. */
 #include "jobs/qdrant/reshard/reshard_private.h"
 
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 
 enum { NAMED_MAX = 30 };
@@ -25,12 +26,18 @@ static void describe_tenants(struct dr_plan *p, const struct reshard_task *t)
     dr_plan_add_scope(p, "shard keys", "one for %s of %s%s%s; all other points go to %s",
                       t->dedicated == NULL ? "each value" : "each of these values", t->field,
                       t->dedicated == NULL ? "" : ": ", list_text(p, t->dedicated), t->default_key);
-    dr_plan_add_scope(p, dr_json_get_count(p->extra, "tenants") == 0 ? "warning" : "tenants",
-                      "%s in %s; points without a tenant: %s",
-                      dr_plan_count_text(p, dr_json_get_count(p->extra, "tenants")), sample,
-                      dr_plan_count_text(p, dr_json_get_count(p->extra, "untagged")));
+    const char *tenants =
+        dr_plan_text(p, "%s in %s; points without a tenant: %s",
+                     dr_plan_count_text(p, dr_json_get_count(p->extra, "tenants")), sample,
+                     dr_plan_count_text(p, dr_json_get_count(p->extra, "untagged")));
+    if (dr_json_get_count(p->extra, "tenants") == 0) {
+        dr_warn(p->warnings, DR_WARN_NOT_FOUND, "tenants: %s", tenants);
+    } else {
+        dr_plan_add_scope(p, "tenants", "%s", tenants);
+    }
     if (json_array_size(unseen) > 0) {
-        dr_plan_add_scope(p, "warning", "not found in %s: %s", sample, list_text(p, unseen));
+        dr_warn(p->warnings, DR_WARN_NOT_FOUND, "not found in %s: %s", sample,
+                list_text(p, unseen));
     }
 }
 
@@ -38,19 +45,19 @@ static void describe_effects(struct dr_plan *p, const struct reshard_task *t)
 {
     const bool had_keys = dr_json_get_flag(p->extra, "is_custom");
     if (had_keys && t->default_key != NULL) {
-        dr_plan_add_scope(p, "warning",
-                          "points that change their key can move to any peer that holds a part of "
-                          "%s now; a new key gets as many replicas as any shard has",
-                          t->name[RESHARD_OLD]);
+        dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "points that change their key can move to any peer that holds a part of "
+                "%s now; a new key gets as many replicas as any shard has",
+                t->name[RESHARD_OLD]);
     } else {
         dr_plan_add_scope(p, "replicas", "as many as now, %s",
                           had_keys ? "and each key stays on the peers that hold it"
                                    : "on peers that Qdrant chooses");
     }
     if (dr_json_get_flag(p->extra, "has_idf")) {
-        dr_plan_add_scope(p, "warning",
-                          "Qdrant computes IDF for each shard, so the scores and the order of "
-                          "sparse searches will change");
+        dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "Qdrant computes IDF for each shard, so the scores and the order of "
+                "sparse searches will change");
     }
     if (had_keys || t->default_key != NULL) {
         dr_plan_add_scope(p, "snapshots",
@@ -76,16 +83,16 @@ static void describe(struct dr_plan *p, const struct reshard_task *t)
         dr_plan_add_scope(p, "aliases", "%s", list_text(p, json_object_get(p->extra, "aliases")));
     }
     if (t->takes_name && t->has_aliases) {
-        dr_plan_add_scope(p, "warning",
-                          "the application must use an alias before the switch: the name %s means "
-                          "the old collection until that is dropped",
-                          old);
+        dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "the application must use an alias before the switch: the name %s means "
+                "the old collection until that is dropped",
+                old);
     } else if (t->takes_name) {
-        dr_plan_add_scope(p, "warning",
-                          "%s becomes an alias of %s after the drop; requests fail for a moment in "
-                          "between, writers must wait until the end, and a client that creates the "
-                          "collection unless it is listed then fails",
-                          old, new);
+        dr_warn(p->warnings, DR_WARN_AFFECTS_APPLICATION,
+                "%s becomes an alias of %s after the drop; requests fail for a moment in "
+                "between, writers must wait until the end, and a client that creates the "
+                "collection unless it is listed then fails",
+                old, new);
     }
     dr_plan_add_scope(
         p, "writers", "%s%s",
@@ -151,8 +158,8 @@ enum dr_code reshard_plan(struct dr_plan *p, struct dr_err *err)
     if (t.default_key == NULL &&
         (uint64_t)t.shards == dr_json_get_count(p->extra, "shard_number") &&
         !dr_json_get_flag(p->extra, "is_custom")) {
-        dr_plan_add_scope(p, "warning", "%s has that number of shards already",
-                          t.name[RESHARD_OLD]);
+        dr_warn(p->warnings, DR_WARN_SKIPPED, "%s has that number of shards already",
+                t.name[RESHARD_OLD]);
         return DR_OK;
     }
     describe(p, &t);

@@ -7,6 +7,7 @@
 
 #include "base/json_build.h"
 #include "base/words.h"
+#include "data/warning.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/redis/purge/names.h"
@@ -296,8 +297,9 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
     }
     DR_TRY(dr_json_set(r->json, "planned_age", planned_age(age->now), err));
     if (dr_json_get_flag(found, "lacks_times")) {
-        dr_request_warn(r, err, "no key that was read has a time in %s; check the name",
-                        age->column != NULL ? age->column : "its value");
+        dr_warn(r->warnings, DR_WARN_NOT_FOUND,
+                "no key that was read has a time in %s; check the name",
+                age->column != NULL ? age->column : "its value");
     }
     return DR_OK;
 }

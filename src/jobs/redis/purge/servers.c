@@ -7,6 +7,7 @@
 
 #include "base/named.h"
 #include "base/url.h"
+#include "data/warning.h"
 
 enum { DATABASE_MAX = 65535 };
 
@@ -115,14 +116,14 @@ void dr_redis_warn_of_servers(struct dr_plan *p, struct dr_plan_part *part)
 {
     const json_t *down = json_object_get(p->extra, "down");
     if (json_is_false(json_object_get(p->extra, "info"))) {
-        dr_plan_warn(p, part,
-                     "INFO is not available: forks and lagging replicas go unnoticed, and an "
-                     "interrupted scan starts over");
+        dr_warn(part->warnings, DR_WARN_HEALTH_UNWATCHED,
+                "INFO is not available: forks and lagging replicas go unnoticed, and an "
+                "interrupted scan starts over");
     }
     for (size_t i = 0; i < json_array_size(down); i++) {
         const char *node = json_string_value(json_array_get(down, i));
-        dr_plan_warn(p, part,
-                     dr_plan_text(p, "%s does not answer: its steps wait, the others go on",
-                                  node == NULL ? "a server" : node));
+        dr_warn(part->warnings, DR_WARN_WILL_WAIT,
+                "%s does not answer: its steps wait, the others go on",
+                node == NULL ? "a server" : node);
     }
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Says in words which statistics a plan deletes, including what the job leaves out. Pure. */
 #include "base/clock.h"
+#include "data/warning.h"
 #include "jobs/redis/stats/plan_private.h"
 
 enum { NAMES_SHOWN_MAX = 20, TIME_BYTES = 32 };
@@ -94,10 +95,9 @@ void dr_stats_add_scope(struct dr_plan *p, const struct dr_keyseq *seq)
                       want->zero_values ? "; only keys whose value is 0" : "");
     add_period(p, job);
     if (want->skipped_count > 0) {
-        dr_plan_add_scope(
-            p, "warning",
-            "marked names that cannot be ids keep their marks and keys: %s (%u in all)",
-            want->skipped == NULL ? "" : want->skipped, want->skipped_count);
+        dr_warn(p->warnings, DR_WARN_ITEMS_STAY,
+                "marked names that cannot be ids keep their marks and keys: %s (%u in all)",
+                want->skipped == NULL ? "" : want->skipped, want->skipped_count);
     }
     if (want->marked && !dr_redis_stats_unmarks(p->request)) {
         dr_plan_add_scope(p, "marks", "kept, because only a part of the statistics is selected");

@@ -8,6 +8,7 @@
 #include <text/jobs/sql/family/postgres_columns.sql.h>
 
 #include "base/words.h"
+#include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "sql/text/sqltext.h"
 
@@ -236,10 +237,9 @@ void family_leftovers_find(struct family_model *m, const json_t *job)
         }
     }
     if (s.options.len > 0) {
-        family_warn(m, "tables_left_behind",
-                    dr_sql_format(&m->db->x,
-                                  "related rows seem to stay in %s; to delete them too, add%s",
-                                  s.tables.data, s.options.data));
+        dr_warn(m->warnings, DR_WARN_TABLES_LEFT,
+                "related rows seem to stay in %s; to delete them too, add%s", s.tables.data,
+                s.options.data);
     }
     dr_str_fini(&s.tables);
     dr_str_fini(&s.options);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "jobs/sql/family/kind.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/purge_spec.h"
@@ -573,7 +574,7 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->database = dr_json_get_text(job, "database");
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
-    m->warnings = json_array();
+    m->warnings = dr_warnings_create(m->arena);
     m->qualified = json_object();
     db->x.arena = m->arena;
     family_table_stamp_changing(m);
@@ -608,11 +609,6 @@ struct family_model *family_model_create_bare(struct family_db *db, const json_t
     return create(db, job, true);
 }
 
-void family_warn(struct family_model *m, const char *code, const char *text)
-{
-    dr_json_push(&m->warnings, json_pack("{s:s, s:s}", "code", code, "text", text));
-}
-
 void family_model_destroy(struct family_model *m)
 {
     if (m == NULL) {
@@ -623,7 +619,6 @@ void family_model_destroy(struct family_model *m)
     }
     json_decref(m->entries);
     json_decref(m->links);
-    json_decref(m->warnings);
     json_decref(m->qualified);
     json_decref(m->stamps);
     dr_str_fini(&m->slices.seed);

@@ -130,13 +130,13 @@ struct family_model {
     size_t table_count;
     struct family_table *order[FAMILY_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
-    bool is_whole;         /* all rows of the chosen tables go; see whole.c */
-    json_t *entries;       /* owns those of the layouts */
-    json_t *links;         /* NULL until a frame needs them */
-    json_t *qualified;     /* as keys: names that have turned out to be SCHEMA.TABLE */
-    json_t *stamps;        /* by SCHEMA.TABLE, of the tables in db->changing */
-    bool has_reached;      /* census: the sets of reached rows are those of the chosen ones */
-    json_t *warnings;      /* of a survey: [{"code", "text"}] */
+    bool is_whole;     /* all rows of the chosen tables go; see whole.c */
+    json_t *entries;   /* owns those of the layouts */
+    json_t *links;     /* NULL until a frame needs them */
+    json_t *qualified; /* as keys: names that have turned out to be SCHEMA.TABLE */
+    json_t *stamps;    /* by SCHEMA.TABLE, of the tables in db->changing */
+    bool has_reached;  /* census: the sets of reached rows are those of the chosen ones */
+    struct dr_warnings *warnings;
     bool has_inline_sets;  /* census: there are no temporary tables; see inline_sets.c */
     bool is_incomplete;    /* those sets have outgrown their limits */
     uint64_t inline_bytes; /* of all their texts so far */
@@ -211,7 +211,6 @@ struct family_table *family_model_table(struct family_model *m, const char *name
 /* The condition that a column has a value given by the job. */
 const char *family_has_value(struct family_db *db, const struct family_table *t, const char *name,
                              const char *value);
-void family_warn(struct family_model *m, const char *code, const char *text);
 /* Whether the job chooses rows of the table, or of the one that it is a partition of. */
 bool family_is_chosen_child(const struct family_model *m, const struct dr_sql_foreign_key *k);
 void family_model_order(struct family_model *m);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/totals.h"
@@ -47,9 +48,9 @@ static void add_tree(struct dr_plan *p, json_t *tree)
     for (size_t i = 0; i < json_array_size(tree); i++) {
         const json_t *line = json_array_get(tree, i);
         if (dr_json_get_text(line, "advice") != NULL) {
-            dr_plan_add_scope(p, "warning",
-                              "each batch may read all of %s; this index would help: %s",
-                              dr_json_get_text(line, "table"), dr_json_get_text(line, "advice"));
+            dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
+                    "each batch may read all of %s; this index would help: %s",
+                    dr_json_get_text(line, "table"), dr_json_get_text(line, "advice"));
         }
     }
 }
@@ -89,27 +90,25 @@ static void add_selection(struct dr_plan *p)
 
 static void add_warnings(struct dr_plan *p)
 {
-    if (dr_json_get_text(p->extra, "spellings") != NULL) {
-        dr_plan_add_scope(p, "warning", "%s", dr_json_get_text(p->extra, "spellings"));
-    }
     if (dr_json_get_flag(p->extra, "may_miss_links")) {
-        dr_plan_add_scope(
-            p, "warning",
-            "children in tables that this user may not see are not found; with the PROCESS "
-            "privilege, drover checks for such tables and runs faster");
+        dr_warn(p->warnings, DR_WARN_HIDDEN_CHILDREN,
+                "children in tables that this user may not see are not found; with the PROCESS "
+                "privilege, drover checks for such tables and runs faster");
     }
     if (dr_json_get_count(p->facts, "kept") > p->held) {
-        dr_plan_add_scope(
-            p, "warning",
-            "%s of the %s chosen rows stay, because rows that are kept depend on them",
-            dr_plan_count_text(p, dr_json_get_count(p->facts, "kept") - p->held),
-            dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
+        const json_t *job = p->request->json;
+        const bool is_asked =
+            json_object_get(job, "tenant") == NULL &&
+            (dr_json_get_flag(job, "skip_referenced") || dr_json_get_length(job, "keep") > 0);
+        dr_warn(p->warnings, is_asked ? DR_WARN_KEPT_AS_ASKED : DR_WARN_REFERENCED_ROWS,
+                "%s of the %s chosen rows stay, because rows that are kept depend on them",
+                dr_plan_count_text(p, dr_json_get_count(p->facts, "kept") - p->held),
+                dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
     }
     if (dr_json_get_count(p->extra, "unchosen") > 0) {
-        dr_plan_add_scope(
-            p, "warning",
-            "%s rows of %s that were not chosen go too, because they depend on chosen rows",
-            dr_plan_count_text(p, dr_json_get_count(p->extra, "unchosen")), p->target);
+        dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
+                "%s rows of %s that were not chosen go too, because they depend on chosen rows",
+                dr_plan_count_text(p, dr_json_get_count(p->extra, "unchosen")), p->target);
     }
 }
 
@@ -125,19 +124,16 @@ static void warn_of_optional_keys(struct dr_plan *p)
     for (size_t i = 0; i < count && i < KEYS_NAMED_MAX; i++) {
         dr_str_addf(&names, "%s%s", i > 0 ? " " : "", json_string_value(json_array_get(keys, i)));
     }
-    dr_plan_add_scope(p, "warning",
-                      "rows that a plain DELETE would not delete go through nullable keys; to keep "
-                      "them, add %s%s. For a person, use drover subject erase",
-                      dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
+    dr_warn(p->warnings, DR_WARN_NULLABLE_KEY,
+            "rows that a plain DELETE would not delete go through nullable keys; to keep "
+            "them, add %s%s. For a person, use drover subject erase",
+            dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
 }
 
 static void add_undo_check(struct dr_plan *p)
 {
     const json_t *undo_check = json_object_get(p->extra, "promise");
-    const json_t *warnings = json_object_get(undo_check, "warnings");
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        dr_plan_add_scope(p, "warning", "%s", json_string_value(json_array_get(warnings, i)));
-    }
+    dr_warnings_add_json(p->warnings, json_object_get(undo_check, "warnings"));
     if (dr_json_get_count(undo_check, "rehearsed") > 0) {
         dr_plan_add_scope(p, "rehearsal",
                           "rehearsed on %s of the rows: deleted, restored and found equal in a "

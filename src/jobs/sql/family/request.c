@@ -200,10 +200,6 @@ enum dr_code dr_sql_family_resolve(struct dr_request *r, const struct dr_survey 
     if (unlinked != NULL) {
         DR_TRY(dr_json_set(r->json, "set_null", json_incref(unlinked), err));
     }
-    const json_t *warnings = json_object_get(extra, "warnings");
-    for (size_t i = 0; i < json_array_size(warnings); i++) {
-        dr_request_warn(r, err, "%s", dr_json_get_text(json_array_get(warnings, i), "text"));
-    }
     guard_names(r, json_object_get(extra, "names"));
     DR_TRY(guard_newest(r, json_object_get(json_object_get(extra, "layout"), "tree"), err));
     return dr_sql_purge_resolve_fixed(r, s, err);

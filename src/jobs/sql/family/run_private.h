@@ -247,7 +247,7 @@ enum dr_code family_survey_end(struct family_run *r, struct dr_err *err);
 /* ---- undo_check.c ---- */
 
 /* After the census: refuses a job whose rollback could not work, and rehearses it. Returns
- * {"warnings": [TEXT], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
+ * {"warnings": [...], "rehearsed": ROWS, "obstacle": TEXT}; release it with json_decref. */
 json_t *family_undo_check(struct family_run *r);
 
 /* ---- undo.c ---- */

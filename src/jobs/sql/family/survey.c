@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "jobs/sql/family/run_private.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_catalog.h"
@@ -107,20 +108,24 @@ static void add_children(struct tree *tree, const struct family_table *t, int de
 }
 
 /* Names the first such table. A number has no other spelling. */
-static const char *warn_of_spellings(const struct family_model *m, const json_t *tenant)
+static void warn_of_spellings(const struct family_model *m, const json_t *tenant,
+                              struct dr_warnings *warnings)
 {
     struct family_db *db = m->db;
-    const char *warning = NULL, *value = dr_json_get_text(tenant, "value");
+    struct dr_warnings *found = dr_warnings_create(m->arena);
+    const char *value = dr_json_get_text(tenant, "value");
     const bool has_letters = value != NULL && value[strspn(value, "0123456789-")] != '\0';
-    for (size_t i = 0; has_letters && warning == NULL && family_ok(db) && i < m->order_count; i++) {
+    for (size_t i = 0;
+         has_letters && dr_warnings_first(found) == NULL && family_ok(db) && i < m->order_count;
+         i++) {
         const struct family_column *c =
             family_column_find(m->order[i], dr_json_get_text(tenant, "column"));
         if (c != NULL) {
-            db->x.rc = dr_sql_warn_of_spellings(db->server, c->table, c->described, m->arena,
-                                                &warning, &db->err);
+            db->x.rc =
+                dr_sql_warn_of_spellings(db->server, c->table, c->described, found, &db->err);
         }
     }
-    return warning;
+    dr_warnings_add_all(warnings, found);
 }
 
 /* [schema, name] of each table in which the census has found rows to delete or reset. */
@@ -170,14 +175,12 @@ static json_t *describe(const struct family_model *m, const json_t *job, json_t 
         add_children(&tree, t, 1);
     }
     return json_pack(
-        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:s*, s:o, s:o}",
-        "held", (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
+        "{s:I, s:{s:I, s:I, s:o, s:I}, s:o, s:o, s:I, s:I, s:o, s:s, s:b, s:O*, s:o, s:o}", "held",
+        (json_int_t)family_legal_total(m), "layout", "chosen", chosen, "kept", kept, "tree",
         tree.lines, "rehearsed_rows", (json_int_t)dr_json_get_count(undo_check, "rehearsed"),
         "promise", undo_check, "tables", tree.tables, "rows", rows, "unchosen", unchosen, "names",
         tree.names, "shape", family_model_shape(m), "may_miss_links", m->may_miss_links, "moment",
-        json_object_get(job, "moment"), "spellings",
-        warn_of_spellings(m, json_object_get(job, "tenant")), "changing", changing_json(m),
-        "optional", tree.optional);
+        json_object_get(job, "moment"), "changing", changing_json(m), "optional", tree.optional);
 }
 
 /* The store's survey of the one table fixes the expression at the database's clock and zone. */
@@ -311,14 +314,14 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
         family_leftovers_find(m, job);
     }
     if (m->has_inline_sets) {
-        family_warn(m, "read_only_plan",
-                    "the undo and the privileges were not checked: the real run must be able to "
-                    "write, and to create temporary tables");
+        dr_warn(m->warnings, DR_WARN_NOT_CHECKED,
+                "the undo and the privileges were not checked: the real run must be able to "
+                "write, and to create temporary tables");
     }
     if (m->is_incomplete) {
-        family_warn(m, "counts_incomplete",
-                    "the counts are incomplete, because so many linked rows cannot be followed "
-                    "without temporary tables");
+        dr_warn(m->warnings, DR_WARN_COUNT_FAILED,
+                "the counts are incomplete, because so many linked rows cannot be followed "
+                "without temporary tables");
     }
 }
 
@@ -342,7 +345,8 @@ static enum dr_code survey_family(const struct dr_request *request, struct dr_st
         family_heirs_measure(r.model, job, s->collection);
         json_t *extra = describe(r.model, job, family_undo_check(&r));
         add_warnings(r.model, request, job);
-        dr_json_put(&extra, "warnings", json_incref(r.model->warnings));
+        warn_of_spellings(r.model, json_object_get(job, "tenant"), request->warnings);
+        dr_warnings_add_all(request->warnings, r.model->warnings);
         if (json_object_get(job, "set_null") != NULL) {
             dr_json_put(&extra, "set_null", json_incref(json_object_get(job, "set_null")));
         }

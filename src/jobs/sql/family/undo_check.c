@@ -5,6 +5,7 @@
 
 #include "base/discreet.h"
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/walk/sight.h"
 
@@ -44,7 +45,7 @@ static const char *check_table(struct family_db *db, const struct family_table *
 }
 
 static void warn_of_doubtful(struct family_model *m, const struct family_table *t,
-                             json_t **warnings)
+                             struct dr_warnings *warnings)
 {
     struct family_db *db = m->db;
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
@@ -53,38 +54,38 @@ static void warn_of_doubtful(struct family_model *m, const struct family_table *
         db->x.rc = dr_sql_undo_check_large_objects(&table, &points, &db->err);
     }
     if (points.sql != NULL && family_census_has(m, t, points.sql)) {
-        dr_json_push(warnings, json_string(points.reason));
+        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s", points.reason);
     }
     struct dr_sql_condition refused = {0};
     if (t->rows > 0 && t->described->has_row_security && family_is_connected(db)) {
         db->x.rc = dr_sql_sight_misfits(&table, &refused, &db->err);
     }
     if (refused.sql != NULL && family_census_has(m, t, refused.sql)) {
-        dr_json_push(warnings, json_sprintf("%s: %s", t->shown, refused.reason));
+        dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "%s: %s", t->shown, refused.reason);
     }
 }
 
-static void warn_of_unrestorable(const struct family_table *t, json_t **warnings)
+static void warn_of_unrestorable(const struct family_table *t, struct dr_warnings *warnings)
 {
     uint64_t count = t->unrestorable;
     for (const struct family_link *l = t->links_up; l != NULL; l = l->next_up) {
         count += l->is_guard && !l->is_legal ? l->rows : 0;
     }
     if (count > 0) {
-        dr_json_push(
-            warnings,
-            json_sprintf(
+        dr_warn(warnings, DR_WARN_ITEMS_STAY,
                 "rows of %s stay with their families, because %s; %s, " DR_SQL_MISFIT_OPTIONS,
-                t->shown, t->restorable.reason, t->restorable.remedy));
+                t->shown, t->restorable.reason, t->restorable.remedy);
     }
 }
 
-static json_t *tell_misfits(const char *table, const char *reason)
+static void tell_misfits(struct dr_warnings *warnings, const char *table, const char *reason)
 {
-    return json_sprintf("rows of %s will be misfits in a rollback: %s", table, reason);
+    dr_warn(warnings, DR_WARN_INCOMPLETE_UNDO, "rows of %s will be misfits in a rollback: %s",
+            table, reason);
 }
 
-static void warn_of_misfits(struct family_model *m, const struct family_table *t, json_t **warnings)
+static void warn_of_misfits(struct family_model *m, const struct family_table *t,
+                            struct dr_warnings *warnings)
 {
     struct family_db *db = m->db;
     const struct dr_sql_undo_check_table table = undo_check_table(db, t);
@@ -93,7 +94,7 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
         db->x.rc = dr_sql_undo_check_restorable(&table, &fits, &db->err);
     }
     if (fits.sql != NULL && family_census_has(m, t, dr_sql_format(&db->x, "NOT %s", fits.sql))) {
-        dr_json_push(warnings, tell_misfits(t->shown, fits.reason));
+        tell_misfits(warnings, t->shown, fits.reason);
     }
 }
 
@@ -101,7 +102,8 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
 
 struct rehearsal {
     struct family_run *run;
-    json_t *misfit; /* the warning about the first one, if the job allows them */
+    struct dr_warnings *warnings;
+    bool has_misfit;
 };
 
 static void take_misfit(void *arg, const struct family_section *s, const struct dr_reject *reject,
@@ -113,16 +115,16 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
                     "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
                     "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
                     dr_discreet(reject->key), s->shown, reject->reason);
-    } else if (h->misfit == NULL) {
-        h->misfit = tell_misfits(s->shown, reject->reason);
-        family_have(&h->run->db, h->misfit != NULL);
+    } else if (!h->has_misfit) {
+        tell_misfits(h->warnings, s->shown, reject->reason);
+        h->has_misfit = true;
     }
 }
 
-/* Returns a warning if a row is a misfit, or NULL. */
-static json_t *put_back(struct family_run *r)
+/* Returns whether a row is a misfit. */
+static bool put_back(struct family_run *r, struct dr_warnings *warnings)
 {
-    struct rehearsal h = {.run = r};
+    struct rehearsal h = {.run = r, .warnings = warnings};
     struct family_db *db = &r->db;
     struct family_restorer *x = &r->restorer;
     DR_AUTO(json) json_t *schema = family_frame_schema(r);
@@ -136,7 +138,7 @@ static json_t *put_back(struct family_run *r)
     }
     family_restore(x, &all);
     x->arg = NULL;
-    return h.misfit;
+    return h.has_misfit;
 }
 
 static void erase_some(struct family_run *r, struct family_table *t)
@@ -159,7 +161,8 @@ static void erase_some(struct family_run *r, struct family_table *t)
 
 /* Only a row that does not come back refuses the job. The purge itself deals with locks and the
  * like. Returns why there was no rehearsal, or NULL. */
-static const char *rehearse(struct family_run *r, struct family_table *t, json_t **warnings)
+static const char *rehearse(struct family_run *r, struct family_table *t,
+                            struct dr_warnings *warnings)
 {
     struct family_db *db = &r->db;
     if (db->x.dialect == DR_SQL_SQLITE) {
@@ -169,11 +172,8 @@ static const char *rehearse(struct family_run *r, struct family_table *t, json_t
     }
     erase_some(r, t);
     bool is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
-    json_t *misfit = is_erased ? put_back(r) : NULL;
-    const char *obstacle = misfit != NULL ? "some of the first rows are misfits" : NULL;
-    if (misfit != NULL) {
-        dr_json_push(warnings, misfit);
-    }
+    const char *obstacle =
+        is_erased && put_back(r, warnings) ? "some of the first rows are misfits" : NULL;
     if (db->x.dialect == DR_SQL_SQLITE) {
         family_rollback(db);
     } else {
@@ -206,7 +206,7 @@ json_t *family_undo_check(struct family_run *r)
     struct family_model *m = r->model;
     struct family_table *root = first_chosen(m);
     const char *obstacle = m->has_inline_sets ? "this login cannot write here" : NULL;
-    json_t *warnings = json_array();
+    struct dr_warnings *warnings = dr_warnings_create(m->arena);
     bool with_archive = !dr_json_get_flag(r->job, "irreversible");
     dr_sqldb_catalog_begin();
     for (size_t i = 0; i < m->table_count; i++) {
@@ -219,17 +219,17 @@ json_t *family_undo_check(struct family_run *r)
                                                      dr_json_get_flag(r->job, "drop_when_empty"))
                                        : NULL;
         obstacle = obstacle != NULL ? obstacle : own;
-        warn_of_doubtful(m, m->table[i], &warnings);
-        warn_of_unrestorable(m->table[i], &warnings);
+        warn_of_doubtful(m, m->table[i], warnings);
+        warn_of_unrestorable(m->table[i], warnings);
         if (with_archive && dr_json_get_flag(r->job, "allow_misfits")) {
-            warn_of_misfits(m, m->table[i], &warnings);
+            warn_of_misfits(m, m->table[i], warnings);
         }
     }
     if (with_archive && !r->is_rehearsed && obstacle == NULL && root != NULL && family_ok(m->db)) {
-        obstacle = rehearse(r, root, &warnings);
+        obstacle = rehearse(r, root, warnings);
     }
     dr_sqldb_catalog_end();
-    return json_pack("{s:o, s:I, s:o*}", "warnings", warnings, "rehearsed",
+    return json_pack("{s:o, s:I, s:o*}", "warnings", dr_warnings_to_json(warnings), "rehearsed",
                      (json_int_t)(obstacle == NULL ? r->frame.item_count : 0), "obstacle",
                      obstacle == NULL ? NULL : json_string(obstacle));
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "data/warning.h"
 #include "sql/rows/effects.h"
 
 struct family_column *family_model_column(struct family_model *m, const char *key, const char *name,
@@ -119,13 +120,11 @@ static void follow_trigger(struct family_model *m, struct dr_sql_loader *loader,
         if (found == DR_UNLINKS_BY_NULL && names != NULL && can_unlink(l, i)) {
             dr_json_push(names, json_string(name));
         } else if (found != DR_UNLINKS_NEVER) {
-            family_warn(m, "trigger_may_unlink",
-                        dr_sql_format(&db->x,
-                                      "rows of %s are deleted, but a trigger of %s may only unlink "
-                                      "them; %s %s keeps them",
-                                      l->child->shown, l->parent->shown,
-                                      can_unlink(l, i) ? "--set-null" : "--keep",
-                                      can_unlink(l, i) ? name : l->child->shown));
+            dr_warn(m->warnings, DR_WARN_UNCHOSEN_ROWS,
+                    "rows of %s are deleted, but a trigger of %s may only unlink "
+                    "them; %s %s keeps them",
+                    l->child->shown, l->parent->shown, can_unlink(l, i) ? "--set-null" : "--keep",
+                    can_unlink(l, i) ? name : l->child->shown);
         }
     }
 }

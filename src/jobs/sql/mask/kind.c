@@ -83,6 +83,7 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;
+    m->survey.warnings = r->warnings;
     const enum dr_code rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
     dr_sqldb_close(db);
     DR_TRY(rc);
@@ -97,11 +98,7 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     if (r->mask == NULL) {
         return dr_fail_text(err);
     }
-    DR_TRY(dr_sql_purge_resolve(r, s, err));
-    for (size_t i = 0; i < m->survey.warning_count; i++) {
-        dr_request_warn(r, err, "%s", m->survey.warning[i]);
-    }
-    return DR_OK;
+    return dr_sql_purge_resolve(r, s, err);
 }
 
 static enum dr_code plan(struct dr_plan *p, struct dr_err *err)

@@ -86,6 +86,7 @@ enum dr_code dr_sql_purge_settle_age(const struct dr_request *r, struct dr_store
         return DR_OK;
     }
     p->age = (struct dr_sql_age){.age = r->age,
+                                 .warnings = r->warnings,
                                  .arena = r->arena,
                                  .holds = dr_store_legal_holds(store),
                                  .drops_partitions = p->drops_partitions};

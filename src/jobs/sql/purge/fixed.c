@@ -7,6 +7,7 @@
 
 #include "base/json_build.h"
 #include "base/url.h"
+#include "data/warning.h"
 #include "engine/plan/builder.h"
 #include "engine/request/slices.h"
 #include "jobs/sql/purge/kind.h"
@@ -93,6 +94,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     if (p->is_listed && p->list == NULL) {
         return dr_fail(err, DR_INPUT, "\"listed_keys\" belongs to a stored job; give \"keys\"");
     }
+    s->warnings = r->warnings;
     s->schema = r->database;
     s->table = p->table;
     s->where = p->where == NULL && r->age == NULL ? NULL : dr_json_get_text(moment, "where");
@@ -117,8 +119,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     json_t *fixed = json_pack(
         "{s:O, s:O, s:O, s:s, s:s*, s:O*, s:O*, s:O*}", "at_us", json_object_get(moment, "at_us"),
         "local", json_object_get(moment, "local"), "timezone", json_object_get(moment, "timezone"),
-        "where", DR_PURGE_NO_ROW, "fixed_where", s->where, "warning",
-        json_object_get(moment, "warning"), "written_where",
+        "where", DR_PURGE_NO_ROW, "fixed_where", s->where, "warnings",
+        json_object_get(moment, "warnings"), "written_where",
         json_object_get(moment, "written_where"), "sight", json_object_get(moment, "sight"));
     if (fixed == NULL || json_object_clear(moment) != 0 ||
         json_object_update_new(moment, fixed) != 0) {
@@ -273,8 +275,6 @@ static enum dr_code examine_on_shard(const struct dr_request *r, const struct dr
                        "with IN (...) instead",
                        r->target, details.fixed.why);
     }
-    memcpy(((struct dr_sql_purge *)r->details)->fixed.warning, details.fixed.warning,
-           sizeof details.fixed.warning);
     return rc;
 }
 
@@ -308,31 +308,21 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
 
 /* ---- the plan ---- */
 
-static void warn_of_each(struct dr_request *r, const char *const *text, size_t count,
-                         struct dr_err *err)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (text[i] != NULL) {
-            dr_request_warn(r, err, "%s", text[i]);
-        }
-    }
-}
-
 enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_survey *s,
                                         struct dr_err *err)
 {
     const struct dr_sql_purge *p = r->details;
-    const char *warnings[] = {dr_json_get_text(json_object_get(r->json, "moment"), "warning"),
-                              p->age.warning, p->age.tenant_warning,
-                              p->fixed.why != NULL && p->key_count > 0
-                                  ? "fixed keys are deleted in the order of the table's own key"
-                                  : NULL};
     DR_TRY(dr_sql_purge_find_oldest(r, s, err));
-    warn_of_each(r, p->fixed.warning, DR_SQL_WARNING_KINDS, err);
-    warn_of_each(r, warnings, sizeof warnings / sizeof warnings[0], err);
+    dr_warnings_add_json(r->warnings,
+                         json_object_get(json_object_get(r->json, "moment"), "warnings"));
+    if (p->fixed.why != NULL && p->key_count > 0) {
+        dr_warn(r->warnings, DR_WARN_REMARK,
+                "fixed keys are deleted in the order of the table's own key");
+    }
     if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.found < p->fixed.listed) {
-        dr_request_warn(r, err, "no row has %" PRIu64 " of the %" PRIu64 " listed values of %s",
-                        p->fixed.listed - p->fixed.found, p->fixed.listed, p->fixed.list_columns);
+        dr_warn(r->warnings, DR_WARN_NOT_FOUND,
+                "no row has %" PRIu64 " of the %" PRIu64 " listed values of %s",
+                p->fixed.listed - p->fixed.found, p->fixed.listed, p->fixed.list_columns);
     }
     (void)json_object_del(r->json, "slices"); /* of a stored job that is planned again */
     if (p->fixed.why != NULL) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* "drop_partitions": one step for each partition that the survey found covered whole. They run
  * before the walk, which takes the other rows, and those of a partition that had to stay. Pure. */
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql/purge/kind.h"
 
@@ -74,13 +75,14 @@ bool dr_sql_purge_plan_partitions(struct dr_plan *p, struct dr_walk *w)
         }
     }
     if (found->count > dropped) {
-        dr_plan_warn(p, &w->part, "some partitions are selected whole, but cannot be dropped");
+        dr_warn(w->part.warnings, DR_WARN_SLOW,
+                "some partitions are selected whole, but cannot be dropped");
     }
     if (found->detached != NULL) {
-        dr_plan_add_scope(p, "warning",
-                          "%s holds the rows of a partition that an unfinished operation has "
-                          "detached; resume that operation, or roll it back",
-                          found->detached);
+        dr_warn(p->warnings, DR_WARN_ITEMS_STAY,
+                "%s holds the rows of a partition that an unfinished operation has "
+                "detached; resume that operation, or roll it back",
+                found->detached);
     }
     return dropped > 0 && rest->rows == 0 && rest->is_rows_known;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql/purge/kind.h"
 #include "obs/log.h"
@@ -199,37 +200,34 @@ static void tell_tree(struct dr_plan *p, const struct dr_sql_survey *f, struct d
     dr_plan_add_scope(p, "order", "leaves first, one pass for each level");
     /* Of fixed keys, the survey has seen only the first slice. */
     if (!f->references.is_counted || dr_json_get_integer(p->request->json, "slices") > 1) {
-        dr_plan_warn(p, part,
-                     dr_plan_text(p,
-                                  "rows in a cycle or above a row that stays will stay, and "
-                                  "could not be counted; %s",
-                                  remedy));
+        dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
+                "rows in a cycle or above a row that stays will stay, and "
+                "could not be counted; %s",
+                remedy);
     } else if (chained > 0) {
-        dr_plan_warn(p, part,
-                     dr_plan_text(p,
-                                  "%s of the selected rows will stay, because rows of the same "
-                                  "table that stay lead back to them; %s, and --with-children "
-                                  "deletes those too",
-                                  dr_plan_count_text(p, chained), remedy));
+        dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
+                "%s of the selected rows will stay, because rows of the same "
+                "table that stay lead back to them; %s, and --with-children "
+                "deletes those too",
+                dr_plan_count_text(p, chained), remedy);
     } else if (levels > TREE_LEVELS_MANY) {
-        dr_plan_warn(p, part,
-                     dr_plan_text(p, "the rows form a chain that takes %s passes; %s, in one pass",
-                                  dr_plan_count_text(p, levels), remedy));
+        dr_warn(part->warnings, DR_WARN_SLOW,
+                "the rows form a chain that takes %s passes; %s, in one pass",
+                dr_plan_count_text(p, levels), remedy);
     }
 }
 
 static void tell_references(struct dr_plan *p, const struct dr_sql_survey *f,
                             struct dr_plan_part *part)
 {
+    part->staying = f->references.rows + (f->references.is_counted ? f->references.chained : 0);
     if (f->references.rows > 0) {
-        dr_plan_warn(
-            p, part,
-            dr_plan_text(p,
-                         "%s of the selected rows will stay, because rows of %s%s refer to "
-                         "them; --with-children deletes those too",
-                         dr_plan_count_text(p, f->references.rows),
-                         strchr(f->references.tables, ',') != NULL ? "one or more of " : "",
-                         f->references.tables[0] != '\0' ? f->references.tables : "other tables"));
+        dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
+                "%s of the selected rows will stay, because rows of %s%s refer to "
+                "them; --with-children deletes those too",
+                dr_plan_count_text(p, f->references.rows),
+                strchr(f->references.tables, ',') != NULL ? "one or more of " : "",
+                f->references.tables[0] != '\0' ? f->references.tables : "other tables");
     }
     if (f->references.is_tree) {
         tell_tree(p, f, part);
@@ -240,7 +238,7 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
 {
     const struct dr_dest_survey *move = &wants(p)->move;
     char url[URL_BYTES];
-    w->range.is_moved = dr_sql_purge_is_move(p->request);
+    p->is_move = w->range.is_moved = dr_sql_purge_is_move(p->request);
     if (!w->range.is_moved) {
         return;
     }
@@ -250,9 +248,7 @@ static void plan_move(struct dr_plan *p, struct dr_walk *w)
     if (move->new_ledger != NULL) {
         dr_plan_add_scope(p, "ledger", "%s.%s (a new table)", move->dest.schema, move->new_ledger);
     }
-    if (move->warning != NULL) {
-        dr_plan_warn(p, &w->part, move->warning);
-    }
+    dr_warnings_add_all(w->part.warnings, move->warnings);
 }
 
 static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
@@ -265,8 +261,8 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known && !is_all_dropped) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
         w->part.why = "no steps";
-        /* Warnings about the walk do not apply. */
-        w->part.warning = c->rows_held > 0 ? "only held rows match" : "no row matches";
+        dr_warn(w->part.warnings, DR_WARN_SKIPPED, "%s",
+                c->rows_held > 0 ? "only held rows match" : "no row matches");
         return DR_OK;
     }
     DR_TRY(guard_all(p, c, f, err));
@@ -278,16 +274,17 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         DR_TRY(choose_strategy(p, c, f, w, err));
     }
     if (f->key == NULL) {
-        dr_plan_warn(p, &w->part,
-                     p->request->mask != NULL
-                         ? "without a key: rows are masked one at a time, and a rollback finds "
-                           "only those that have not changed since"
-                     : f->serves ? "without a key: rows are deleted one at a time"
-                                 : "without a key: rows are deleted one at a time, and each "
-                                   "deletion may read the whole table");
+        dr_warn(w->part.warnings, p->request->mask != NULL ? DR_WARN_INCOMPLETE_UNDO : DR_WARN_SLOW,
+                "%s",
+                p->request->mask != NULL
+                    ? "without a key: rows are masked one at a time, and a rollback finds "
+                      "only those that have not changed since"
+                : f->serves ? "without a key: rows are deleted one at a time"
+                            : "without a key: rows are deleted one at a time, and each "
+                              "deletion may read the whole table");
     }
     if (f->advice != NULL && p->request->mask == NULL) {
-        dr_plan_warn(p, &w->part, f->advice);
+        dr_warn(w->part.warnings, DR_WARN_SLOW, "%s", f->advice);
     }
     w->range.is_spec_of_request = true;
     w->part.estimated = c->chunk[0].rows;
@@ -335,8 +332,12 @@ static void add_drop(struct dr_plan *p, struct dr_plan_part *part)
                 dr_plan_command_text(p, &back), dr_plan_text(p, "rename to %s:", held));
     if (want->hold_until > 0) {
         (void)dr_wall_text(want->hold_until, date, sizeof date);
-        dr_plan_add_scope(p, want->hold_until > p->request->planned_at ? "hold" : "warning",
-                          "kept as %s until %s, then dropped", held, date);
+        const char *kept = dr_plan_text(p, "kept as %s until %s, then dropped", held, date);
+        if (want->hold_until > p->request->planned_at) {
+            dr_plan_add_scope(p, "hold", "%s", kept);
+        } else {
+            dr_warn(p->warnings, DR_WARN_DATA_AT_RISK, "%s", kept);
+        }
         add_command(p, part, DR_STAGE_VERIFY, dr_plan_command_text(p, &hold), DR_PLAN_UNDO_NOTHING,
                     dr_plan_text(p, "hold until %s:", date));
     }
@@ -403,7 +404,8 @@ static enum dr_code plan_table(struct dr_plan *p, const struct dr_collection *c,
     dr_plan_add_scope(p, "rows", "all of %s%s", p->target,
                       want->mode == DR_SQL_DROP ? ", and the table itself" : "");
     if (c->sight != DR_SEES_ALL) {
-        dr_plan_add_scope(p, "warning", "rows that row security hides from this login go too");
+        dr_warn(p->warnings, DR_WARN_SELECTS_MORE,
+                "rows that row security hides from this login go too");
     }
     w->part.strategy = DR_BY_CHUNK_RANGE;
     w->part.estimated = c->rows_total;

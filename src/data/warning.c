@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists of warnings, and their JSON form. Pure. */
+#include "data/warning.h"
+
+#include <string.h>
+
+#include "base/json_build.h"
+#include "base/secret.h"
+#include "base/str.h"
+
+enum { WARNINGS_MAX = 1000, TEXT_BYTES = 4096 };
+
+struct dr_warnings {
+    struct dr_arena *arena;
+    struct dr_warning *first, *last;
+    size_t count;
+};
+
+static const struct dr_warning_type types[DR_WARNING_CODE_COUNT] = {
+#define X(code, name, risk, lifetime, is_hint) {name, DR_RISK_##risk, DR_LASTS_##lifetime, is_hint},
+    DR_WARNING_MAP(X)
+#undef X
+};
+
+const struct dr_warning_type *dr_warning_type(enum dr_warning_code code)
+{
+    return &types[code];
+}
+
+struct dr_warnings *dr_warnings_create(struct dr_arena *a)
+{
+    return dr_arena_memdup(a, &(struct dr_warnings){.arena = a}, sizeof(struct dr_warnings));
+}
+
+struct dr_warning *dr_warnings_first(const struct dr_warnings *list)
+{
+    return list == NULL ? NULL : list->first;
+}
+
+/* Names from a store need not be valid UTF-8; then only their ASCII is kept. */
+static void make_valid(char *text)
+{
+    DR_AUTO(json) json_t *valid = json_string(text);
+    for (; valid == NULL && *text != '\0'; text++) {
+        if ((unsigned char)*text > 0x7f) {
+            *text = '?';
+        }
+    }
+}
+
+static const char *keep(struct dr_arena *a, const char *text)
+{
+    if (text == NULL) {
+        return NULL;
+    }
+    char *copy = dr_arena_strdup(a, text);
+    make_valid(copy);
+    return copy;
+}
+
+static void append(struct dr_warnings *list, struct dr_warning *w)
+{
+    w->next = NULL;
+    *(list->last == NULL ? &list->first : &list->last->next) = w;
+    list->last = w;
+    list->count++;
+}
+
+void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
+{
+    if (list != NULL) {
+        const struct dr_warning copy = {.code = w->code,
+                                        .text = keep(list->arena, w->text),
+                                        .collection = keep(list->arena, w->collection),
+                                        .accept = keep(list->arena, w->accept)};
+        append(list, dr_arena_memdup(list->arena, &copy, sizeof copy));
+    }
+}
+
+void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *from)
+{
+    for (const struct dr_warning *w = dr_warnings_first(from); w != NULL; w = w->next) {
+        dr_warnings_add(list, w);
+    }
+}
+
+struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, const char *fmt,
+                           ...)
+{
+    char text[TEXT_BYTES];
+    if (list == NULL) {
+        return NULL;
+    }
+    va_list args;
+    va_start(args, fmt);
+    (void)dr_secret_vformat(text, sizeof text, fmt, args);
+    va_end(args);
+    make_valid(text);
+    const bool is_full = list->count >= WARNINGS_MAX;
+    const struct dr_warning added = {.code = is_full ? DR_WARN_OTHER : code,
+                                     .text = is_full ? "further warnings are not shown" : text};
+    for (struct dr_warning *w = list->first; w != NULL; w = w->next) {
+        if (strcmp(w->text, added.text) == 0) {
+            return w;
+        }
+    }
+    dr_warnings_add(list, &added);
+    return list->last;
+}
+
+void dr_warnings_sort(struct dr_warnings *list)
+{
+    struct dr_warning *rest = list->first;
+    *list = (struct dr_warnings){.arena = list->arena};
+    for (unsigned code = 0; code < DR_WARNING_CODE_COUNT; code++) {
+        for (struct dr_warning **at = &rest; *at != NULL;) {
+            struct dr_warning *w = *at;
+            if (w->code == code) {
+                *at = w->next;
+                append(list, w);
+            } else {
+                at = &w->next;
+            }
+        }
+    }
+}
+
+const char *dr_warnings_join(const struct dr_warnings *list)
+{
+    DR_AUTO(str) struct dr_str text = {0};
+    if (dr_warnings_first(list) == NULL) {
+        return NULL;
+    }
+    for (const struct dr_warning *w = list->first; w != NULL; w = w->next) {
+        dr_str_addf(&text, "%s%s", text.len > 0 ? "; " : "", w->text);
+    }
+    return dr_arena_strdup(list->arena, dr_str_text(&text));
+}
+
+/* ---- JSON ---- */
+
+static json_t *record_json(const struct dr_warning *w)
+{
+    static const char *const risks[] = {"loss", "leftover", "service", "none"};
+    static const char *const lifetimes[] = {"job", "plan", "run", "undo"};
+    const struct dr_warning_type *type = &types[w->code];
+    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*}", "code", type->name, "message",
+                     w->text, "collection", w->collection, "risk", risks[type->risk], "lifetime",
+                     lifetimes[type->lifetime], "hint", type->is_hint, "accept", w->accept);
+}
+
+json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
+{
+    DR_AUTO(json) json_t *owned = text;
+    return record_json(&(struct dr_warning){.code = code, .text = json_string_value(owned)});
+}
+
+json_t *dr_warnings_to_json(const struct dr_warnings *list)
+{
+    json_t *records = json_array();
+    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+        dr_json_push(&records, record_json(w));
+    }
+    return records;
+}
+
+static enum dr_warning_code find_code(const char *name)
+{
+    for (int code = 0; code < DR_WARNING_CODE_COUNT; code++) {
+        if (strcmp(types[code].name, name) == 0) {
+            return (enum dr_warning_code)code;
+        }
+    }
+    return DR_WARN_OTHER;
+}
+
+void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
+{
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        const json_t *record = json_array_get(records, i);
+        const struct dr_warning w = {.code = find_code(dr_json_get_string(record, "code")),
+                                     .text = dr_json_get_string(record, "message"),
+                                     .collection = dr_json_get_text(record, "collection"),
+                                     .accept = dr_json_get_text(record, "accept")};
+        dr_warnings_add(list, &w);
+    }
+}
+
+json_t *dr_warnings_to_texts(const struct dr_warnings *list)
+{
+    json_t *texts = json_array();
+    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+        dr_json_push(&texts, w->collection == NULL
+                                 ? json_string(w->text)
+                                 : json_sprintf("%s: %s", w->collection, w->text));
+    }
+    return texts;
+}
