@@ -72,6 +72,7 @@ static const struct meaning meanings[] = {
     {246, DR_BUSY, DR_BUSY},                 /* SnapshotUnavailable */
     {249, DR_STALE, DR_STALE},               /* StaleDbVersion */
     {250, DR_STALE, DR_UNKNOWN},             /* StaleChunkHistory */
+    {257, DR_NOMEM, DR_NOMEM},               /* TransactionTooLarge */
     {261, DR_BUSY, DR_BUSY},                 /* TooManyLogicalSessions */
     {262, DR_BUSY, DR_UNKNOWN},              /* ExceededTimeLimit */
     {272, DR_BUSY, DR_UNKNOWN},              /* MigrationConflict */
@@ -84,6 +85,7 @@ static const struct meaning meanings[] = {
     {365, DR_BUSY, DR_UNKNOWN},              /* TemporarilyUnavailable */
     {371, DR_BUSY, DR_UNKNOWN},              /* UserWritesBlocked */
     {384, DR_UNREACHABLE, DR_UNKNOWN},       /* ConnectionError */
+    {388, DR_NOMEM, DR_NOMEM},               /* TransactionTooLargeForCache */
     {402, DR_BUSY, DR_UNKNOWN},              /* ResourceExhausted */
     {406, DR_BUSY, DR_UNKNOWN},              /* MigrationBlockingOperationCoordinatorCleaningUp */
     {407, DR_BUSY, DR_UNKNOWN},              /* PooledConnectionAcquisitionExceededTimeLimit */

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Restores and probes archived rows with the loader of sql/rows/rows.h. Also decodes the rows of
  * format 1: [count, names ..., values ...], and then the twins of a row without a key. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
 #include "base/fault.h"
+#include "base/hash.h"
 #include "sql/rows/mask.h"
 
 enum { NAMES_MAX = 4096, VALUES_MAX = 2 + 2 * NAMES_MAX };
@@ -113,16 +115,155 @@ static enum dr_code restore_rows(struct sql_store *s, const struct dr_range *ran
     return dr_sql_batch_restore(&b, &restorer, s->db, tally, err);
 }
 
-enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
-                               const struct dr_batch *batch, struct dr_tally *tally,
-                               struct dr_err *err)
+static enum dr_code restore_at_once(struct sql_store *s, const struct dr_range *range,
+                                    const struct dr_batch *batch, struct dr_tally *tally,
+                                    struct dr_err *err)
 {
-    struct sql_store *s = impl;
     *tally = (struct dr_tally){0};
     const enum dr_code rc = restore_rows(s, range, batch, tally, err);
     dr_sqldb_rollback(s->db);
     return rc;
 }
+
+/* ---- a frame that is too large for one transaction ---- */
+
+/* Identical rows without a key are counted together, so they are a group that is never split. */
+struct grouped_row {
+    uint64_t group, index;
+};
+
+struct pieces {
+    struct sql_store *store;
+    const struct dr_sql_batch *whole;
+    struct grouped_row *row; /* by group */
+    struct dr_item *item;    /* in the same order */
+};
+
+static int compare_groups(const void *a, const void *b)
+{
+    const struct grouped_row *x = a, *y = b;
+    return (x->group > y->group) - (x->group < y->group);
+}
+
+static void group_rows(struct pieces *p)
+{
+    const struct dr_sql_batch *b = p->whole;
+    const uint64_t count = b->batch->count;
+    DR_AUTO(str) struct dr_str text = {0};
+    p->row = dr_arena_alloc(b->arena, count * sizeof *p->row);
+    p->item = dr_arena_alloc(b->arena, count * sizeof *p->item);
+    for (uint64_t i = 0; i < count; i++) {
+        p->row[i] = (struct grouped_row){i, i};
+        if (b->shape.key.count == 0 && b->row[i].value != NULL) {
+            dr_str_clear(&text);
+            dr_values_encode(b->row[i].value, b->shape.column_count, &text);
+            p->row[i].group = dr_fnv1a(DR_FNV_START, text.data, text.len);
+        }
+    }
+    qsort(p->row, count, sizeof *p->row, compare_groups);
+    for (uint64_t i = 0; i < count; i++) {
+        p->item[i] = b->batch->item[p->row[i].index];
+    }
+}
+
+static struct dr_batch cut_piece(const struct pieces *p, uint64_t from)
+{
+    const struct dr_batch *all = p->whole->batch;
+    struct dr_batch piece = {.arena = all->arena, .schema = all->schema, .item = p->item + from};
+    for (uint64_t i = from; i < all->count; i++) {
+        if (i > from && p->row[i].group != p->row[i - 1].group &&
+            piece.bytes + p->item[i].value_len > p->store->restored_bytes_max) {
+            break;
+        }
+        p->item[i].reject = NULL;
+        piece.bytes += p->item[i].value_len;
+        piece.count++;
+    }
+    return piece;
+}
+
+static void reject_as_too_large(struct pieces *p, uint64_t from, uint64_t upto, const char *why)
+{
+    struct dr_arena *a = p->whole->batch->arena;
+    struct dr_reject reject = {
+        DR_REJECT_REFUSED,
+        .reason = dr_arena_printf(a, "it is too large for one transaction: %s", why)};
+    for (uint64_t i = from; i < upto; i++) {
+        const struct dr_value *value = p->whole->row[p->row[i].index].value;
+        const char *key = value == NULL ? NULL : dr_sql_row_key(&p->whole->shape, value, a);
+        reject.key = key != NULL ? key : "{}";
+        p->item[i].reject = dr_arena_memdup(a, &reject, sizeof reject);
+    }
+}
+
+static enum dr_code restore_each_piece(struct pieces *p, struct dr_tally *sum, struct dr_err *err)
+{
+    *sum = (struct dr_tally){0};
+    for (uint64_t from = 0; from < p->whole->batch->count;) {
+        const struct dr_batch piece = cut_piece(p, from);
+        struct dr_tally tally;
+        struct dr_err why = {0};
+        const enum dr_code rc = restore_at_once(p->store, p->whole->range, &piece, &tally, &why);
+        if (rc == DR_NOMEM && p->row[from].group != p->row[from + piece.count - 1].group) {
+            p->store->restored_bytes_max = piece.bytes / 2;
+            continue;
+        }
+        if (rc == DR_NOMEM) {
+            reject_as_too_large(p, from, from + piece.count, why.msg);
+            tally.misfits = piece.count;
+        } else if (rc != DR_OK) {
+            return dr_fail(err, rc, "%s", why.msg);
+        }
+        sum->restored += tally.restored;
+        sum->conflicts += tally.conflicts;
+        sum->misfits += tally.misfits;
+        from += piece.count;
+    }
+    return DR_OK;
+}
+
+/* A row's parent may be in a later piece, so the pieces are repeated while that helps. */
+static enum dr_code restore_in_pieces(struct sql_store *s, const struct dr_range *range,
+                                      const struct dr_batch *batch, struct dr_tally *tally,
+                                      struct dr_err *err)
+{
+    DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
+    struct pieces p = {.store = s, .whole = &b};
+    uint64_t restored = 0, left = batch->count, left_before = 0;
+    DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
+    group_rows(&p);
+    do {
+        DR_TRY(restore_each_piece(&p, tally, err));
+        restored += tally->restored;
+        left_before = left;
+        left = tally->conflicts + tally->misfits;
+    } while (left > 0 && left < left_before && dr_sql_batch_mode(&b) == DR_RESTORE_WRITE);
+    tally->restored = restored < batch->count - left ? restored : batch->count - left;
+    tally->same = batch->count - left - tally->restored;
+    for (uint64_t i = 0; i < batch->count; i++) {
+        batch->item[p.row[i].index] = p.item[i];
+    }
+    return DR_OK;
+}
+
+enum dr_code sql_store_restore(void *impl, const struct dr_range *range,
+                               const struct dr_batch *batch, struct dr_tally *tally,
+                               struct dr_err *err)
+{
+    struct sql_store *s = impl;
+    const bool is_comparing = range->restore != NULL && range->restore->mode == DR_RESTORE_COMPARE;
+    if (s->restored_bytes_max == 0 || is_comparing) {
+        const enum dr_code rc = restore_at_once(s, range, batch, tally, err);
+        if (rc != DR_NOMEM || is_comparing) {
+            return rc;
+        }
+        dr_err_clear(err);
+        s->restored_bytes_max = batch->bytes / 2 + 1;
+    }
+    return restore_in_pieces(s, range, batch, tally, err);
+}
+
+/* ---- masks and probes ---- */
 
 static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct dr_err *err)
 {

@@ -136,6 +136,7 @@ struct sql_store_clients {
 };
 
 struct sql_store {
+    uint64_t restored_bytes_max; /* in one transaction, since a larger one was rejected; or 0 */
     struct dr_sqldb *db;
     struct dr_sql_loader *loader; /* made when first needed */
     const struct dr_sqldb_info *info;

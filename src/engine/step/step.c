@@ -165,7 +165,9 @@ enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budg
 {
     *report = (struct dr_step_report){0};
     DR_TRY(dr_step_check_legal(run, err));
-    DR_TRY(run->ops->batch(run, budget, report, err));
+    DR_TRY(run->lease->kind == DR_STEP_ERASE && !run->lease->is_undo
+               ? dr_step_batch_within_ceiling(run, budget, report, err)
+               : run->ops->batch(run, budget, report, err));
     enum dr_code rc = DR_OK;
     if (report->is_done && run->ops == dr_step_ops_erase() && run->spec.with_archive) {
         rc = check_left(run, err);

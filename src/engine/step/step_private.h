@@ -304,3 +304,10 @@ DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, s
  * the batch. */
 DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
                                        struct dr_err *err);
+
+/* ceiling.c: runs a batch that erases, no larger than the store has been found to take. After a
+ * rejection it returns DR_STOPPED, so that the step is given back and begins again at once. */
+DR_MUST enum dr_code dr_step_batch_within_ceiling(struct dr_step_run *run,
+                                                  const struct dr_budget *budget,
+                                                  struct dr_step_report *report,
+                                                  struct dr_err *err);

@@ -15,7 +15,8 @@
 enum { BLOCK_BYTES = 64 * 1024, SHOWN_BYTES = 256 };
 
 struct dr_dest {
-    json_t *job; /* owns the texts of `to` */
+    uint64_t taken_rows_max; /* in one transaction, since a larger one was rejected; or 0 */
+    json_t *job;             /* owns the texts of `to` */
     struct dr_dest_table to;
     const char *op_uid;
     struct dr_sqldb *db;
@@ -348,15 +349,17 @@ enum dr_code dr_dest_put(struct dr_dest *d, uint64_t frame, const struct dr_batc
     return end_change(d, &c, rc, "dest.put.written", "dest.put.committed", err);
 }
 
-enum dr_code dr_dest_take_out(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
-                              uint64_t *missing_out, struct dr_err *err)
+/* The ledger records each row, so a frame can be taken out in several transactions. */
+static enum dr_code take_out(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                             uint64_t from, uint64_t upto, uint64_t *missing_out,
+                             struct dr_err *err)
 {
     struct change c;
     uint64_t wanted = 0;
     enum dr_code rc = begin_change(d, frame, batch, &c, err);
     *missing_out = 0;
     for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
-        bool is_wanted = batch->item[i].has_stayed && c.entry.is_held[i];
+        bool is_wanted = i >= from && i < upto && batch->item[i].has_stayed && c.entry.is_held[i];
         c.rows.row[i].outcome = is_wanted ? c.rows.row[i].outcome : DR_ROW_SAME;
         wanted += is_wanted;
     }
@@ -365,11 +368,33 @@ enum dr_code dr_dest_take_out(struct dr_dest *d, uint64_t frame, const struct dr
     }
     /* A row that is gone is forgotten, or a later round might take an equal one for it. One whose
      * table is missing is not: the table may get its name back. */
-    for (uint64_t i = 0; rc == DR_OK && i < batch->count; i++) {
+    for (uint64_t i = from; rc == DR_OK && i < upto; i++) {
         const enum dr_sql_outcome outcome = c.rows.row[i].outcome;
         *missing_out += outcome != DR_ROW_SAME;
         c.entry.is_held[i] =
             c.entry.is_held[i] && (!batch->item[i].has_stayed || outcome == DR_ROW_REJECTED);
     }
     return end_change(d, &c, rc, "dest.take.written", "dest.take.committed", err);
+}
+
+enum dr_code dr_dest_take_out(struct dr_dest *d, uint64_t frame, const struct dr_batch *batch,
+                              uint64_t *missing_out, struct dr_err *err)
+{
+    *missing_out = 0;
+    for (uint64_t from = 0; from < batch->count;) {
+        const uint64_t left = batch->count - from;
+        const uint64_t rows =
+            d->taken_rows_max > 0 && d->taken_rows_max < left ? d->taken_rows_max : left;
+        uint64_t missing = 0;
+        const enum dr_code rc = take_out(d, frame, batch, from, from + rows, &missing, err);
+        if (rc == DR_NOMEM && rows > 1) {
+            dr_err_clear(err);
+            d->taken_rows_max = rows / 2;
+            continue;
+        }
+        DR_TRY(rc);
+        *missing_out += missing;
+        from += rows;
+    }
+    return DR_OK;
 }

@@ -171,6 +171,7 @@ static enum dr_code set_session(struct mariadb_link_conn *c, const struct dr_sql
             "@@global.time_zone), @@lower_case_table_names, @@max_allowed_packet",
             &affected, note_facts, &facts, err);
     }
+    c->packet_bytes = info->packet_bytes;
     if (rc == DR_OK && facts.logs_statements) {
         rc = log_rows(c, err);
     }

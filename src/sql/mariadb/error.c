@@ -22,6 +22,12 @@ static const struct {
     {1037, DR_NOMEM},       /* */
     {1038, DR_NOMEM},       /* sort memory */
     {1041, DR_NOMEM},       /* */
+    {1153, DR_NOMEM},       /* max_allowed_packet */
+    {2020, DR_NOMEM},       /* the same, in the client */
+    {1197, DR_NOMEM},       /* max_binlog_cache_size */
+    {1705, DR_NOMEM},       /* max_binlog_stmt_cache_size */
+    {1206, DR_NOMEM},       /* the lock table is full */
+    {3100, DR_NOMEM},       /* a replication hook: group_replication_transaction_size_limit */
     {1020, DR_BUSY},        /* record changed since it was read: snapshot isolation */
     {1040, DR_BUSY},        /* too many connections */
     {1203, DR_BUSY},        /* too many connections of this user */
@@ -154,6 +160,12 @@ static enum dr_code code_of(unsigned number, const char *state, const char *text
                    ? DR_READONLY
                    : DR_DENIED;
     }
+    /* Galera's limits have no numbers of their own. */
+    if ((number == 1105 || number == 1180) &&
+        (strstr(text, "writeset size") != NULL || strstr(text, "wsrep_max_ws") != NULL ||
+         strstr(text, "error 90") != NULL)) {
+        return DR_NOMEM;
+    }
     if (number == 1030 && strstr(text, "error 28") != NULL) {
         return DR_FULL; /* ENOSPC of the storage engine */
     }
@@ -261,7 +273,7 @@ enum dr_code mariadb_link_fail(struct mariadb_link_conn *c, unsigned number, con
 {
     enum dr_code code = code_of(number, state, text);
     c->refusal = refusal_of(number, state, text);
-    if (is_loss(number)) {
+    if (is_loss(number) || number == 1153 || number == 2020) {
         c->is_lost = true;
     }
     const char *said = quotes_no_rows(number, state, code) ? text : dr_discreet(text);

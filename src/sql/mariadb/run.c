@@ -13,6 +13,7 @@ enum {
     ER_PREPARED_TOO_MANY = 1461,
     PARAMS_MAX = 65535, /* of the protocol */
     PIECE_BYTES = 8192,
+    PARAM_HEAD_BYTES = 5, /* its type and length */
 };
 
 /* ---- prepared statements ---- */
@@ -189,9 +190,23 @@ static enum dr_code run_prepared(struct mariadb_link_conn *c, MYSQL_STMT *stmt,
     return rc == DR_OK ? finished : rc;
 }
 
-enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value *param,
-                              uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
-                              void *arg, struct dr_err *err)
+/* The server hangs up on a packet that is too large, often before its error can be read. */
+static enum dr_code judge_loss(const struct mariadb_link_conn *c, const char *sql,
+                               const struct dr_value *param, uint32_t count, struct dr_err *err)
+{
+    uint64_t bytes = count / 8;
+    for (const struct dr_value *v = param; count-- > 0; v++) {
+        const bool is_text = v->type == DR_V_TEXT || v->type == DR_V_BLOB;
+        bytes += PARAM_HEAD_BYTES + (!is_text ? sizeof v->i : v->len <= PIECE_BYTES ? v->len : 0);
+    }
+    return c->packet_bytes > 0 && (bytes >= c->packet_bytes || strlen(sql) >= c->packet_bytes)
+               ? dr_fail(err, DR_NOMEM, "%s: the statement exceeds max_allowed_packet", c->shown)
+               : DR_UNREACHABLE;
+}
+
+static enum dr_code run_statement(void *impl, const char *sql, const struct dr_value *param,
+                                  uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
+                                  void *arg, struct dr_err *err)
 {
     struct mariadb_link_conn *c = impl;
     struct mariadb_link_statement *s = NULL;
@@ -214,6 +229,14 @@ enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value
         forget_statement(s); /* nothing half-read is used again */
     }
     return rc;
+}
+
+enum dr_code mariadb_link_run(void *impl, const char *sql, const struct dr_value *param,
+                              uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
+                              void *arg, struct dr_err *err)
+{
+    const enum dr_code rc = run_statement(impl, sql, param, param_count, affected, row, arg, err);
+    return rc == DR_UNREACHABLE ? judge_loss(impl, sql, param, param_count, err) : rc;
 }
 
 /* ---- the text protocol ---- */

@@ -305,11 +305,12 @@ static bool try_query(struct scan *s)
 
 /* ---- by key ---- */
 
-static size_t fit_keys(const struct sql_target *t, struct sql_list items, size_t count_max)
+static size_t fit_keys(const struct sql_target *t, struct sql_list items, size_t count_max,
+                       size_t bytes_max)
 {
     size_t count = 0;
     size_t bytes = 0;
-    while (count < items.count && count < count_max && bytes < LIST_BYTES_MAX &&
+    while (count < items.count && count < count_max && bytes < bytes_max &&
            count * t->key.count < LIST_PARAMS_MAX) {
         for (uint32_t k = 0; k < t->key.count; k++) {
             bytes += 2 * items.at[count]->value[t->key.at[k]].len;
@@ -321,7 +322,8 @@ static size_t fit_keys(const struct sql_target *t, struct sql_list items, size_t
 
 struct sql_list sql_rows_first_keys(struct sql_list items)
 {
-    return (struct sql_list){items.at, fit_keys(items.at[0]->target, items, LIST_KEYS_MAX)};
+    return (struct sql_list){items.at,
+                             fit_keys(items.at[0]->target, items, LIST_KEYS_MAX, LIST_BYTES_MAX)};
 }
 
 void sql_rows_add_keys(struct sql_run *r, struct sql_list items)
@@ -331,6 +333,12 @@ void sql_rows_add_keys(struct sql_run *r, struct sql_list items)
     } else {
         add_key_list(r, items.at[0]->target, items);
     }
+}
+
+static size_t list_bytes_max(const struct sql_run *r)
+{
+    const uint64_t share = r->x.info->packet_bytes / 4;
+    return share > 0 && share < LIST_BYTES_MAX ? share : LIST_BYTES_MAX;
 }
 
 /* A key that the server cannot even compare is not in the table. */
@@ -347,7 +355,7 @@ static void scan_keys(struct scan *s, struct sql_list items)
         return;
     }
     for (size_t size = LIST_KEYS_MAX; sql_rows_ok(r) && items.count > 0;) {
-        struct sql_list some = {items.at, fit_keys(t, items, size)};
+        struct sql_list some = {items.at, fit_keys(t, items, size, list_bytes_max(r))};
         sql_rows_add_select(r, t);
         sql_rows_add_keys(r, some);
         bool is_read_well = try_query(s);
@@ -394,7 +402,7 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
         }
     }
     sql_rows_index_fini(&seen);
-    if (distinct.count == 0 || bytes >= LIST_BYTES_MAX ||
+    if (distinct.count == 0 || bytes >= list_bytes_max(r) ||
         r->x.param_count + distinct.count > LIST_PARAMS_MAX) {
         return;
     }
