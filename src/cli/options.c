@@ -9,42 +9,9 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "base/suggest.h"
 #include "base/words.h"
 #include "engine/draft.h"
-
-enum { SUGGEST_BYTES_MAX = 64 };
-
-static unsigned least(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
-
-unsigned dr_suggest_distance(const char *a, const char *b)
-{
-    size_t m = strlen(a);
-    size_t n = strlen(b);
-    if (m >= SUGGEST_BYTES_MAX || n >= SUGGEST_BYTES_MAX) {
-        return UINT32_MAX;
-    }
-    unsigned cost[3][SUGGEST_BYTES_MAX + 1] = {{0}};
-    for (size_t j = 0; j <= n; j++) {
-        cost[0][j] = (unsigned)j;
-    }
-    for (size_t i = 1; i <= m; i++) {
-        unsigned *row = cost[i % 3];
-        const unsigned *above = cost[(i + 2) % 3];
-        const unsigned *two_above = cost[(i + 1) % 3];
-        row[0] = (unsigned)i;
-        for (size_t j = 1; j <= n; j++) {
-            unsigned differs = a[i - 1] != b[j - 1];
-            row[j] = least(least(above[j] + 1, row[j - 1] + 1), above[j - 1] + differs);
-            if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1]) {
-                row[j] = least(row[j], two_above[j - 2] + 1);
-            }
-        }
-    }
-    return cost[m % 3][n];
-}
 
 unsigned dr_suggest_score(const char *word, const char *candidate)
 {

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "base/err.h"
+#include "base/suggest.h"
 #include "engine/option.h"
 
 enum { DR_ARGS_WORDS_MAX = 12000, DR_ARGS_OPTIONS_MAX = 12000, DR_SUGGEST_DISTANCE_MAX = 2 };
@@ -56,8 +57,5 @@ int64_t dr_args_i64(const struct dr_args *a, const char *name, int64_t absent);
 /* The n-th value of an option that may be given more than once; NULL after the last. */
 const char *dr_args_nth(const struct dr_args *a, const char *name, uint32_t n);
 
-/* Optimal string alignment distance (a swap of neighbours counts one). Words of 64 bytes and more
- * are far from everything. */
-unsigned dr_suggest_distance(const char *a, const char *b);
 /* Scores `candidate` as a correction of `word`. Lower is closer; UINT32_MAX is too far. */
 unsigned dr_suggest_score(const char *word, const char *candidate);

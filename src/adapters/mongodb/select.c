@@ -6,6 +6,7 @@
 
 #include "adapters/mongodb/mask_private.h"
 #include "adapters/mongodb/select_private.h"
+#include "base/words.h"
 #include "data/warning.h"
 
 struct selector {
@@ -65,17 +66,33 @@ enum dr_code mongodb_read_collation(struct mongodb_store *s, bson_t **out, struc
     return DR_OK;
 }
 
-static bool is_policy(const json_t *job)
+static bool is_routine(const json_t *job)
 {
-    return dr_json_get_flag(job, "is_policy");
+    return dr_json_get_flag(job, "is_routine");
 }
 
 enum dr_code mongodb_scope_lacks(struct mongodb_scope *c, const char *field, struct dr_err *err)
 {
     struct dr_err why = {0};
-    (void)dr_fail(&why, DR_REFUSED, "%s: no document has a value in %s; check the name",
-                  c->s->coll.ns, field);
-    if (!is_policy(c->job)) {
+    struct dr_candidates names = {.wanted = field};
+    DR_TRY(mongodb_sample_names(c->s, &names, err));
+    if (names.has_wanted) { /* it is null */
+        return DR_OK;
+    }
+    /* A purge by age may have deleted all documents that had the field. */
+    bool is_plausible = false;
+    if (c->age != NULL && dr_is_same_text(field, c->age->column)) {
+        DR_TRY(mongodb_is_indexed(c->s, field, &is_plausible, err));
+        is_plausible |=
+            c->age->type != DR_TIME_UNKNOWN ||
+            (dr_json_get_flag(c->job, "allow_scan") && !dr_candidates_show_typo(&names));
+    }
+    (void)dr_fail(
+        &why, DR_REFUSED, "%s: no document that was read has a value in %s; check the name%s",
+        c->s->coll.ns, field,
+        is_routine(c->job) && !dr_json_get_flag(c->job, "is_dry_run") ? ""
+                                                                      : dr_candidates_text(&names));
+    if (!is_routine(c->job) && !is_plausible) {
         return dr_fail(err, why.code, "%s", why.msg);
     }
     return mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_FOUND, json_string(why.msg)), err);
@@ -237,7 +254,7 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
     if (!is_named) {
         return DR_OK;
     }
-    if (!c->is_there && is_policy(w->job)) { /* the first write creates it */
+    if (!c->is_there && is_routine(w->job)) { /* the first write creates it */
         json_t *facts =
             json_pack("{s:[o]}", "warnings",
                       dr_warning_json(DR_WARN_NOT_FOUND,
@@ -245,7 +262,12 @@ static enum dr_code visit(struct selector *w, const char *name, bool is_named, s
         w->fitting++;
         return dr_json_set(w->facts, name, facts, err);
     }
-    return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns)
+    struct dr_candidates names = {.wanted = name};
+    for (char **other = w->names; *other != NULL; other++) {
+        dr_candidates_add(&names, *other);
+    }
+    return !c->is_there ? dr_fail(err, DR_NOT_FOUND, "%s: no such collection%s", ns,
+                                  dr_candidates_text(&names))
                         : dr_fail(err, DR_REFUSED, "%s is %s and cannot be purged", ns,
                                   c->kind == MONGODB_VIEW ? "a view" : "a system collection");
 }
@@ -296,7 +318,7 @@ static enum dr_code list_names(struct selector *w, struct dr_err *err)
         return mongodb_fail(w->s, &e, NULL, false, "list collections", err);
     }
     return w->names[0] != NULL ||
-                   (is_policy(w->job) && json_object_get(w->job, "collections") != NULL)
+                   (is_routine(w->job) && json_object_get(w->job, "collections") != NULL)
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND,
                          "mongodb: there is no database %s, or it has no collections", w->database);

@@ -81,11 +81,10 @@ static enum dr_code settle(struct mongodb_scope *c, const struct mongodb_sample 
     const char *field = c->age->column;
     const bool is_separate = json_object_get(c->job, "field") != NULL;
     const char *key = is_separate ? "field_type" : "older_than.type";
-    const bool is_policy = dr_json_get_flag(c->job, "is_policy");
     bool is_id = strcmp(field, "_id") == 0;
     mongodb_sample_print(sample, seen, sizeof seen);
     *out = c->age->type;
-    if (is_policy && sample->total == sample->count[MONGODB_IS_ZERO] && !sample->is_empty &&
+    if (sample->total == sample->count[MONGODB_IS_ZERO] && !sample->is_empty &&
         !sample->is_partial && *out != DR_TIME_JULIAN) {
         *out = *out != DR_TIME_UNKNOWN ? *out : DR_TIME_DATE; /* any type selects nothing */
         return sample->total == 0 ? mongodb_scope_lacks(c, field, err) : DR_OK;
@@ -276,7 +275,8 @@ enum dr_code mongodb_scope_age(struct mongodb_scope *c, struct dr_err *err)
     struct mongodb_sample sample;
     enum dr_time_type type = DR_TIME_UNKNOWN;
     DR_TRY(mongodb_sample_field(c->s, c->age->column, c->now_s, &sample, err));
-    if (sample.is_partial && dr_json_get_flag(c->job, "is_policy") &&
+    if (sample.is_partial &&
+        (c->age->type == DR_TIME_UNKNOWN || dr_json_get_flag(c->job, "is_routine")) &&
         (dr_json_get_flag(c->job, "allow_scan") || dr_json_get_flag(c->job, "temp_index"))) {
         DR_TRY(mongodb_search_field(c->s, c->age->column, c->now_s, &sample, err));
     }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "adapters/mongodb/survey_private.h"
+#include "base/suggest.h"
 #include "data/age.h"
 
 /* What a sampled value can mean. Numbers are seconds or milliseconds if they lie in this century.
@@ -149,3 +150,7 @@ DR_MUST enum dr_code mongodb_gridfs_attached(void *impl, const struct dr_range *
 /* Narrows the query for chunks to those whose file is gone from `files_ns`. */
 DR_MUST enum dr_code mongodb_gridfs_spare(struct mongodb_store *s, const char *files_ns,
                                           bson_t *query, struct dr_err *err);
+
+/* Adds the fields of the first documents of s->coll. */
+DR_MUST enum dr_code mongodb_sample_names(struct mongodb_store *s, struct dr_candidates *names,
+                                          struct dr_err *err);

@@ -11,6 +11,8 @@ enum {
     SAMPLE_DOCUMENTS = 1000,
     SEARCH_DOCUMENTS = 20000, /* read to find a field that neither the sample nor an index has */
     TEXT_CHARACTERS = 40,
+    NAMED_DOCUMENTS = 100,
+    NAMED_DEPTH = 3,
     CLOCK_SLACK_S = 366 * 86400,
 };
 
@@ -162,6 +164,36 @@ enum dr_code mongodb_search_field(struct mongodb_store *s, const char *field, in
         sample->total++;
     }
     return rc;
+}
+
+static void add_names(bson_iter_t *it, const char *parent, int depth, struct dr_candidates *names)
+{
+    while (bson_iter_next(it)) {
+        bson_iter_t child;
+        DR_AUTO(str) struct dr_str path = {0};
+        dr_str_addf(&path, "%s%s%s", parent, depth > 0 ? "." : "", bson_iter_key(it));
+        dr_candidates_add(names, dr_str_text(&path));
+        if (depth < NAMED_DEPTH && BSON_ITER_HOLDS_DOCUMENT(it) && bson_iter_recurse(it, &child)) {
+            add_names(&child, dr_str_text(&path), depth + 1, names);
+        }
+    }
+}
+
+enum dr_code mongodb_sample_names(struct mongodb_store *s, struct dr_candidates *names,
+                                  struct dr_err *err)
+{
+    DR_AUTO(document) bson_t reply = BSON_INITIALIZER;
+    bson_t doc;
+    bson_iter_t it, field;
+    DR_AUTO(bson)
+    bson_t *command = BCON_NEW("find", BCON_UTF8(s->coll.name), "limit",
+                               BCON_INT32(NAMED_DOCUMENTS), "singleBatch", BCON_BOOL(true));
+    DR_TRY(mongodb_run(s, s->coll.database, command, false, false, &reply, "sample fields", err));
+    const bool has_list = mongodb_list(&reply, "cursor.firstBatch", &it);
+    while (has_list && mongodb_next_document(&it, &doc) && bson_iter_init(&field, &doc)) {
+        add_names(&field, "", 0, names);
+    }
+    return DR_OK;
 }
 
 void mongodb_sample_print(const struct mongodb_sample *sample, char *to, size_t to_bytes)

@@ -8,8 +8,9 @@
 
 #include "adapters/redis/redis_private.h"
 #include "base/instant.h"
+#include "base/words.h"
 
-enum { TIME_BYTES_MAX = 40, BLOCK_BYTES = 1024, DAY_S = 86400 };
+enum { TIME_BYTES_MAX = 40, BLOCK_BYTES = 1024, DAY_S = 86400, NAMED_KEYS = 20 };
 
 #define TWO "[0-9][0-9]"
 #define DAY TWO TWO "-" TWO "-" TWO
@@ -27,6 +28,7 @@ enum dr_code redis_age_read(struct redis_spec *p, const json_t *job, struct dr_e
     p->arena = dr_arena_create(BLOCK_BYTES);
     DR_TRY(dr_age_of_job(job, p->arena, &p->age, err));
     p->age->type = p->age->type == DR_TIME_DATE ? DR_TIME_TEXT : p->age->type;
+    p->fields.wanted = dr_or_empty(p->age->column);
     p->usual_s = (int32_t)dr_json_get_integer(planned, "offset_s");
     dr_age_fix(p->age, dr_json_get_integer(planned, "now_ms"), 0);
     return DR_OK;
@@ -106,6 +108,7 @@ static bool is_old_text(struct redis_spec *p, const char *text, int64_t local_s)
 static bool is_old(struct redis_spec *p, const redisReply *r, int64_t local_s)
 {
     p->times_asked++;
+    p->has_other_value |= r->type == REDIS_REPLY_STRING && r->len > 0;
     if (r->type != REDIS_REPLY_STRING || r->len > TIME_BYTES_MAX || strlen(r->str) != r->len) {
         return false;
     }
@@ -113,6 +116,23 @@ static bool is_old(struct redis_spec *p, const redisReply *r, int64_t local_s)
     return has_form(r->str, "+([0-9])?(.*([0-9]))")
                ? r->str[0] != '0' && is_old_number(p, strtod(r->str, NULL))
                : is_old_text(p, r->str, local_s);
+}
+
+/* Only for a message, so a refusal does no harm. */
+static enum dr_code read_fields(struct redis_store *s, const char *node, const struct dr_item *item,
+                                size_t count, struct dr_err *err)
+{
+    struct redis_call *call = NULL;
+    const enum dr_code rc = redis_ask_each(s, node, REDIS_WORDS("HRANDFIELD", REDIS_THE_KEY, "100"),
+                                           item, count, &call, err);
+    for (size_t i = 0; rc == DR_OK && i < count; i++) {
+        for (size_t k = 0; k < call[i].reply->elements; k++) {
+            dr_candidates_add(&s->spec->fields,
+                              redis_printable(s->scratch, call[i].reply->element[k]));
+        }
+    }
+    redis_calls_free(call, count);
+    return rc;
 }
 
 enum dr_code redis_age_check(struct redis_store *s, const char *node, const struct dr_item *item,
@@ -137,10 +157,14 @@ enum dr_code redis_age_check(struct redis_store *s, const char *node, const stru
         }
     }
     redis_calls_free(call, count);
-    return rc;
+    DR_TRY(rc);
+    const bool wants_fields = s->is_planning && !s->has_proxy && p->age->column != NULL &&
+                              p->forms_seen == 0 && p->times_asked - count < NAMED_KEYS;
+    return wants_fields ? read_fields(s, node, item, count < NAMED_KEYS ? count : NAMED_KEYS, err)
+                        : DR_OK;
 }
 
-enum dr_code redis_age_guard(const struct redis_spec *p, struct dr_err *err)
+enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err)
 {
     const struct dr_age *age = p->age;
     const char *place = age->column != NULL ? age->column : "the value";
@@ -153,6 +177,6 @@ enum dr_code redis_age_guard(const struct redis_spec *p, struct dr_err *err)
                : dr_fail(err, DR_REFUSED,
                          "%s is not a plausible time in any of %" PRIu64
                          " keys; check \"older_than.column\", which names a hash's field, or set "
-                         "\"older_than.type\" if it is right",
-                         place, p->times_asked);
+                         "\"older_than.type\" if it is right%s",
+                         place, p->times_asked, dr_candidates_text(&p->fields));
 }

@@ -15,7 +15,7 @@ enum { PREFIXES_MAX = 10000, PREFIX_PARTS_MAX = 3 };
 enum { MEASURED_MAX = 1000 };
 
 struct census {
-    bool is_policy;
+    bool is_routine;
     struct redis_store *s;
     struct dr_range range;
     struct dr_batch *batch;
@@ -212,13 +212,13 @@ static bool lacks_times(const struct redis_spec *p)
     return p->times_asked > 0 && p->forms_seen == 0 && !p->has_placeholder;
 }
 
-static json_t *describe_age(const struct redis_spec *p)
+static json_t *describe_age(struct redis_spec *p)
 {
     const struct dr_age *age = p->age;
-    return age == NULL
-               ? json_null()
-               : json_pack("{s:b, s:I, s:I}", "lacks_times", lacks_times(p), "now_ms",
-                           (json_int_t)age->now, "oldest_ms", (json_int_t)age->oldest_overdue);
+    return age == NULL ? json_null()
+                       : json_pack("{s:b, s:s, s:I, s:I}", "lacks_times", lacks_times(p), "fields",
+                                   dr_candidates_text(&p->fields), "now_ms", (json_int_t)age->now,
+                                   "oldest_ms", (json_int_t)age->oldest_overdue);
 }
 
 static enum dr_code count_servers(struct census *c, const struct dr_collection *all,
@@ -238,8 +238,11 @@ static enum dr_code count_servers(struct census *c, const struct dr_collection *
             rc = DR_OK;
         }
     }
-    /* A policy may have deleted all keys that had the field. */
-    return rc == DR_OK && p->age != NULL && !(c->is_policy && lacks_times(p))
+    /* The job may have deleted all keys that had the field. */
+    const bool is_plausible =
+        c->is_routine || (p->age != NULL && p->age->column != NULL && !p->has_other_value &&
+                          !dr_candidates_show_typo(&p->fields));
+    return rc == DR_OK && p->age != NULL && !(is_plausible && lacks_times(p))
                ? redis_age_guard(p, err)
                : rc;
 }
@@ -272,7 +275,7 @@ enum dr_code redis_census(struct redis_store *s, const char *spec, const json_t 
                                  .length = json_array_size(listed)},
                        .wants_names = dr_json_get_flag(wish, "names"),
                        .is_exact = true,
-                       .is_policy = dr_json_get_flag(job, "is_policy"),
+                       .is_routine = dr_json_get_flag(job, "is_routine"),
                        .by_server = json_object(),
                        .largest = json_array(),
                        .prefixes = json_object(),

@@ -215,7 +215,11 @@ static enum dr_code fail_replica(const struct redis_store *s, struct redis_node 
 enum dr_code redis_node_use(struct redis_store *s, struct redis_node *n, struct dr_err *err)
 {
     DR_TRY(redis_node_connect(s, n, err));
-    if (n->is_loading || n->is_replica) { /* look again the next time */
+    if (n->is_replica && !n->is_loading && s->is_dry_run && !s->is_cluster) {
+        dr_copy_text(
+            s->run_needs, sizeof s->run_needs,
+            "this server is a replica, whose keys may lag; the real run needs the primary");
+    } else if (n->is_loading || n->is_replica) { /* look again the next time */
         redis_node_drop(n);
         return n->is_loading ? dr_fail(err, DR_BUSY, "redis %s: is loading its data set", n->name)
                              : fail_replica(s, n, err);

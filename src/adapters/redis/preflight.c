@@ -4,6 +4,7 @@
  * A user with few rights may not ask for them (ACL DRYRUN is an admin command), so each command is
  * tried in a form that changes nothing, on a random key that does not exist. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "adapters/redis/big_private.h"
@@ -156,7 +157,15 @@ enum dr_code redis_check_rights(struct redis_store *s, struct redis_node *n, con
         return DR_OK;
     }
     DR_TRY(list_missing(s, n, job, marked_set, key, &missing, err));
-    if (missing.len > 0) {
+    bool may_delete = true, may_read = false;
+    if (missing.len > 0 && s->is_dry_run) {
+        DR_TRY(is_allowed(n, (const char *[]){"UNLINK", key, NULL}, &may_delete, err));
+        DR_TRY(is_allowed(n, (const char *[]){"EXISTS", key, NULL}, &may_read, err));
+    }
+    if (may_read && !may_delete) {
+        (void)snprintf(s->run_needs, sizeof s->run_needs,
+                       "this user may only read; the real run needs%s", missing.data);
+    } else if (missing.len > 0) {
         return dr_fail(
             err, DR_DENIED,
             "redis %s: the user lacks%s, or access to the keys ~%s; grant that with ACL SETUSER, "

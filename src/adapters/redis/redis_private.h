@@ -7,6 +7,7 @@
 
 #include "adapters/redis/redis_store.h"
 #include "base/str.h"
+#include "base/suggest.h"
 #include "data/age.h"
 #include "store/key_selection.h"
 #include "store/legal_hold.h"
@@ -179,6 +180,8 @@ struct redis_spec {
     uint64_t times_asked;   /* what redis_age_check has seen so far */
     unsigned forms_seen;    /* as dr_age_choose_type takes it */
     bool has_placeholder;
+    bool has_other_value;        /* one that is neither missing nor empty */
+    struct dr_candidates fields; /* of the first hashes, while no time has been seen */
     uint32_t type_count;
     char *type[REDIS_TYPES_MAX];
 };
@@ -194,8 +197,10 @@ struct redis_store {
     struct redis_node *sentinel[REDIS_SENTINELS_MAX];
     struct redis_pace pace[REDIS_PACES_MAX];
     bool has_proxy;
-    bool is_planning;     /* a replica is then a mistake in the URL, and not a failover */
-    bool reading_touches; /* on some server it resets the idle time */
+    bool is_dry_run;              /* then a replica, and a user who may only read, will do */
+    char run_needs[DR_ERR_BYTES]; /* what a dry run has found lacking for a real one, or "" */
+    bool is_planning;             /* a replica is then a mistake in the URL, and not a failover */
+    bool reading_touches;         /* on some server it resets the idle time */
     dr_mono_ms read_ended_at;
     bool has_slot_cursors;
     bool lacks_eval;
@@ -404,7 +409,7 @@ DR_MUST enum dr_code redis_age_check(struct redis_store *s, const char *node,
                                      struct dr_err *err);
 const char *redis_age_text(struct redis_store *s); /* for REDIS_LUA_OLD */
 /* After a census: DR_REFUSED if the keys do not hold what the job expects. */
-DR_MUST enum dr_code redis_age_guard(const struct redis_spec *p, struct dr_err *err);
+DR_MUST enum dr_code redis_age_guard(struct redis_spec *p, struct dr_err *err);
 int64_t redis_planned_expiry(const struct redis_spec *p, const struct dr_item *key);
 
 /* ---- expire.c ---- */

@@ -204,6 +204,7 @@ static enum dr_code add_extra(struct redis_store *s, struct facts *f, struct dr_
                   s->is_cluster, "marked", names, "scan", f->has_scan, "down", f->down, "slots",
                   f->slots, "unreadable", f->unreadable, "info", !f->lacks_info, "planned_on",
                   "slots", slots, "servers", servers, "census", f->census);
+    dr_json_put(&extra, "run_needs", json_string(s->run_needs));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text(extra);
     survey->extra = text == NULL ? NULL : dr_arena_strdup(survey->arena, text);
     return survey->extra == NULL ? dr_fail_text(err) : DR_OK;
@@ -265,6 +266,7 @@ static enum dr_code gather_facts(struct redis_store *s, struct facts *f, const c
 {
     struct redis_spec *p = NULL;
     DR_TRY(read_wishes(spec, f, err));
+    s->is_dry_run = dr_json_get_flag(f->job, "is_dry_run");
     DR_TRY(redis_spec_use(s, spec, &p, err));
     DR_TRY(redis_learn(s, err));
     DR_TRY(survey_nodes(s, f, survey, err));

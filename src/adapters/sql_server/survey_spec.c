@@ -9,6 +9,7 @@
 #include "data/warning.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/text/sqltext.h"
+#include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
 
 enum { UNFORCED_ROWS_MAX = 500000, UNFORCED_GAIN = 4 }; /* the list of keys stays small */
@@ -210,6 +211,7 @@ struct facts {
     struct dr_warnings *warnings;
     json_t *moment;    /* NULL without an expression */
     bool serves;       /* the walked index narrows what the expression selects */
+    bool lacks_index;  /* none could serve, however few rows matched */
     bool has_own_last; /* the job gives the last key */
     bool is_unique;    /* the walk is ordered by a unique key alone */
 };
@@ -240,6 +242,8 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     out->is_unique = f->is_unique;
     out->uses_index = f->explained.uses_index;
     out->serves = f->serves;
+    out->new_index =
+        f->lacks_index ? dr_sql_advise_index(t->described, f->walk.spec.where, a) : NULL;
     survey->collection->warnings = f->warnings;
     DR_AUTO(json)
     json_t *stored = json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", list_values(&f->last),
@@ -497,6 +501,7 @@ static enum dr_code survey_walk(struct sql_store *s, struct facts *f, struct dr_
             DR_TRY(count_rows(s, f, NULL, c, err));
         }
     }
+    f->lacks_index = finding == NULL && !is_key_given && !w->spec.drops_partitions;
     bool is_key_best = false;
     if (!is_key_given && f->explained.uses_index &&
         dr_sql_is_many(c->rows_matched, c->rows_total)) {

@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/text/sqltext.h"
+#include "sql/walk/index_advice.h"
 #include "sql/walk/tree.h"
 
 enum { SPEC_PLAN_BYTES = 240 };
@@ -24,7 +25,8 @@ struct evidence {
     struct sqlite_walk walk;
     char plan[SPEC_PLAN_BYTES];
     bool has_sort;
-    bool serves; /* the walk's own order narrows what the expression selects */
+    bool serves;      /* the walk's own order narrows what the expression selects */
+    bool lacks_index; /* none could serve, however few rows matched */
     struct dr_bound last;
     struct dr_value first[2 * DR_KEY_PARTS_MAX];
     bool has_rows;
@@ -198,6 +200,7 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
     out->is_unique = e->walk.is_own_tree;
     out->uses_index = !e->has_sort;
     out->serves = e->serves;
+    out->new_index = e->lacks_index ? dr_sql_advise_index(t, e->spec.where, e->arena) : NULL;
     DR_AUTO(json)
     json_t *stored =
         json_pack("{s:o, s:o, s:O?}", "key", key, "last_key", dr_bound_to_json(&e->last), "moment",
@@ -299,13 +302,13 @@ static enum dr_code choose_index(struct evidence *e, struct dr_range *r,
 {
     const struct dr_index *x = NULL;
     const bool is_given = e->spec.key_count > 0 || e->spec.last.parts > 0;
-    if (e->spec.where == NULL || e->serves ||
-        (!e->walk.is_listed && (is_given || dr_sql_is_many(c->rows_matched, c->rows_total)))) {
+    if (e->spec.where == NULL || e->serves || (!e->walk.is_listed && is_given)) {
         return DR_OK;
     }
     DR_TRY(find_serving(e, NULL, false, &x, err));
     DR_TRY(find_serving(e, NULL, true, &x, err));
-    if (x == NULL) {
+    e->lacks_index = x == NULL;
+    if (x == NULL || (!e->walk.is_listed && dr_sql_is_many(c->rows_matched, c->rows_total))) {
         return DR_OK;
     }
     DR_TRY(!x->is_partial && !is_given ? name_key(e, x, err)

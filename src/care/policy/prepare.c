@@ -3,16 +3,12 @@
 #include "care/policy/policy_private.h"
 #include "engine/job/job.h"
 
-/* The survey reads "is_policy". It is not a key of jobs, so it must not be stored. */
 enum dr_code dr_policy_plan_parsed(const struct dr_job_rules *rules,
                                    const struct dr_context *context, struct dr_prepared *p,
                                    enum dr_error_source *place_out, struct dr_err *err)
 {
-    enum dr_code rc = json_object_set_new(p->request->json, "is_policy", json_true()) != 0
-                          ? dr_fail_text(err)
-                          : dr_job_plan(rules, context, p, place_out, err);
-    (void)json_object_del(p->request->json, "is_policy");
-    return rc;
+    p->request->is_policy = true;
+    return dr_job_plan(rules, context, p, place_out, err);
 }
 
 enum dr_code dr_policy_prepare(const struct dr_job_rules *rules, const struct dr_context *context,

@@ -7,7 +7,7 @@
 #include "care/policy/policy_private.h"
 #include "data/age.h"
 
-enum { RUNS_COMPARED = 30, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
+enum { RUNS_COMPARED = 30, RUNS_SEARCHED = 1000, PERIODS_MAX = 10000, COUNT_BYTES = 32 };
 enum { LATE_MS = 2 * DR_DAY_MS }; /* a day without a time or a zone is due up to so much later */
 
 struct history {
@@ -50,6 +50,26 @@ static enum dr_code read_history(struct dr_queue *q, int64_t lineage, struct dr_
         h->cron = h->policy->cron;
     }
     return DR_OK;
+}
+
+/* Runs with nothing due say nothing about the usual size. After many of them, returns the size of
+ * the last success that had items, or 0. */
+static double recall_load(struct dr_queue *q, int64_t lineage, struct dr_arena *a)
+{
+    const struct dr_policy_run_filter filter = {.lineage = lineage, .limit = RUNS_SEARCHED};
+    struct dr_policy_run_list runs = {0};
+    struct dr_err ignored = {0};
+    double items = 0;
+    if (dr_queue_policy_runs(q, &filter, a, &runs, &ignored) != DR_OK) {
+        return 0;
+    }
+    for (size_t i = 0; i < runs.count; i++) {
+        if (runs.at[i].is_success && items > 0) {
+            return items;
+        }
+        items = runs.at[i].is_success ? (double)runs.at[i].items : items;
+    }
+    return 0; /* it was the backlog */
 }
 
 /* The due times since the last success, and at least 1. */
@@ -161,7 +181,8 @@ enum dr_code dr_policy_judge_size(struct dr_queue *q, const struct dr_policy *po
     const double limit = is_in_doubt ? -INFINITY : find_limit(&h, &o, h.usual, periods);
     double allowed = is_approved ? (double)run->allowed : -INFINITY;
     if (due > fmax(limit, allowed) && !is_contested && !isfinite(o.earlier)) {
-        allowed = foresee_load(&h, p, v) * policy->approve_factor;
+        const double recalled = h.usual == 0 ? recall_load(q, lineage, v->arena) : 0;
+        allowed = fmax(foresee_load(&h, p, v), recalled) * policy->approve_factor;
     }
     const double most = fmax(find_limit(&h, &o, h.usual_items, periods), allowed);
     v->pause_at = (int64_t)fmin(fmax(most, 1), (double)(INT64_MAX / 2));

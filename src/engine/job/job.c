@@ -22,6 +22,7 @@
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
+#include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
 #include "engine/secrecy/secrecy.h"
 #include "obs/log.h"
@@ -69,18 +70,23 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
     return dr_request_guard(out->request, &rules->protect, err);
 }
 
-static bool is_on_sql_table(const struct dr_request *r)
+static bool is_on_sql_server(const struct dr_request *r)
 {
     const char *engine = dr_url_engine(r->store_url);
-    return r->kind->needs_spec && r->kind->runner == NULL && engine != NULL &&
-           dr_is_listed(engine, "mysql postgres");
+    return engine != NULL && dr_is_listed(engine, "mysql postgres");
+}
+
+static bool is_on_sql_table(const struct dr_request *r)
+{
+    return r->kind->needs_spec && r->kind->runner == NULL && is_on_sql_server(r);
 }
 
 static enum dr_code open_session(const struct dr_context *context, struct dr_prepared *p,
                                  struct dr_err *err)
 {
     const struct dr_request *r = p->request;
-    dr_sqldb_lend(is_on_sql_table(r)); /* until dr_job_plan returns */
+    dr_sqldb_lend(r->kind->policy.table_key != NULL && r->kind->has_own_database &&
+                  is_on_sql_server(r)); /* until dr_job_plan returns */
     DR_TRY(dr_session_open(context, r->kind->runner, r->store_url, &p->session, err));
     if (context != NULL) {
         DR_TRY(dr_legal_hold_compare(context->queue, err));
@@ -111,11 +117,62 @@ static enum dr_code check_promise(struct dr_prepared *p, struct dr_err *err)
     return p->request->is_preview ? DR_OK : dr_space_measure(p->plan, p->session.store, err);
 }
 
+/* Tells two jobs of one sender apart. It is not a cryptographic hash, so in shared state it leaves
+ * out the passwords. */
+static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
+                               size_t buf_bytes, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
+    const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
+    DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
+    if (text == NULL) {
+        return dr_fail_text(err);
+    }
+    uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
+    (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
+    return DR_OK;
+}
+
+static enum dr_code find_earlier(struct dr_queue *q, struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_request *r = p->request;
+    char hash[HASH_BYTES], keyed[DR_SECRECY_HASH_BYTES];
+    struct dr_op op;
+    int64_t op_id = 0;
+    DR_TRY(hash_asked(q, p->job, hash, sizeof hash, err));
+    DR_TRY(dr_secrecy_hash(q, hash, keyed, err));
+    DR_TRY(dr_queue_find_earlier(q, r->kind->name, hash, keyed[0] != '\0' ? keyed : hash, &op_id,
+                                 err));
+    if (op_id == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    /* A run that a person has stopped may have been a mistake. */
+    if ((op.status == DR_O_DONE || op.pause_cause == DR_CAUSE_RUN_TIME) &&
+        dr_url_is_same_place(op.store_url, r->store_url)) {
+        r->earlier_items = op.items_done;
+    }
+    return DR_OK;
+}
+
+/* An adapter sees only the job's JSON. These two are not keys of jobs, so they must not stay. */
+static enum dr_code survey_store(struct dr_prepared *p, struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    (void)json_object_update_new(r->json, json_pack("{s:b, s:b}", "is_routine",
+                                                    r->is_policy || r->earlier_items > 0,
+                                                    "is_dry_run", r->is_dry_run));
+    const enum dr_code rc = dr_request_survey(r, p->session.store, &p->survey, err);
+    (void)json_object_del(r->json, "is_routine");
+    (void)json_object_del(r->json, "is_dry_run");
+    return rc;
+}
+
 static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
 {
     const struct dr_session *s = &p->session;
     if (s->store != NULL) {
-        return dr_request_survey(p->request, s->store, &p->survey, err);
+        return survey_store(p, err);
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
     if (spec == NULL) {
@@ -197,6 +254,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         warn_of_files(p->request);
     }
     DR_TRY(open_session(context, p, err));
+    if (context != NULL && context->queue != NULL && p->session.store != NULL &&
+        !p->request->is_preview && find_earlier(context->queue, p, err) != DR_OK) {
+        dr_err_clear(err); /* the guards then take the job for a new one */
+    }
     enum dr_code rc = run_phase(survey, p, err);
     const char *colon = strchr(p->request->store_url, ':');
     const bool has_address = colon == NULL || colon[1] != '\0';
@@ -313,22 +374,6 @@ static void dr_auto_texts(struct texts *t)
     dr_free(t->summary);
     dr_free(t->tuning);
     dr_free(t->store_url);
-}
-
-/* Tells two jobs of one sender apart. It is not a cryptographic hash, so in shared state it leaves
- * out the passwords. */
-static enum dr_code hash_asked(const struct dr_queue *q, const json_t *asked, char *buf,
-                               size_t buf_bytes, struct dr_err *err)
-{
-    DR_AUTO(json) json_t *copy = json_copy((json_t *)asked);
-    const bool is_ready = !dr_queue_is_shared(q) || dr_logins_hide(copy, false, err) == DR_OK;
-    DR_AUTO(free) char *text = copy != NULL && is_ready ? dr_json_text(copy) : NULL;
-    if (text == NULL) {
-        return dr_fail_text(err);
-    }
-    uint64_t hash = dr_fnv1a(DR_FNV_START, text, strlen(text));
-    (void)snprintf(buf, buf_bytes, "%016llx", (unsigned long long)hash);
-    return DR_OK;
 }
 
 /* `asked` is the hash of what was asked for; it stays beside the plan's summary. */

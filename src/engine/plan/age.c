@@ -65,15 +65,6 @@ void dr_plan_tell_age(struct dr_plan *p)
                       age->newest.by, per.len > 0 ? dr_plan_take_text(p, &per) : "");
 }
 
-/* All of a small table falls due when its writers pause, which must not fail a nightly job. */
-bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c)
-{
-    const struct dr_request *r = p->request;
-    const bool is_small = c->rows_total <= DR_SMALL_ITEMS_MAX && c->selected != DR_EXTENT_UNKNOWN;
-    return r->whole_collection ||
-           (json_is_object(json_object_get(r->json, "older_than")) && !r->irreversible && is_small);
-}
-
 static json_t *time_json(bool is_known, dr_wall_ms at)
 {
     char text[DR_AGE_TEXT_BYTES];

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/suggest.h"
 #include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "sql/table/guard.h"
@@ -42,8 +43,12 @@ enum dr_code dr_plan_guard_names(const struct dr_plan *p, struct dr_err *err)
     const struct dr_names *named = &p->request->collections;
     for (uint32_t i = 0; i < named->count; i++) {
         if (dr_plan_find(p, named->name[i]) == NULL) {
-            return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection", p->request->database,
-                           named->name[i]);
+            struct dr_candidates names = {.wanted = named->name[i]};
+            for (uint32_t k = 0; k < p->survey->collection_count; k++) {
+                dr_candidates_add(&names, dr_plan_short_name(p, &p->survey->collection[k]));
+            }
+            return dr_fail(err, DR_NOT_FOUND, "%s.%s: no such collection%s", p->request->database,
+                           named->name[i], dr_candidates_text(&names));
         }
     }
     return DR_OK;

@@ -59,12 +59,14 @@ struct dr_request {
     uint32_t archive_days;
     const char *note; /* may be NULL */
     struct dr_tuning tuning;
-    json_t *json;              /* the job as given, for the record; times normalised to seconds */
-    dr_wall_ms planned_at;     /* the moment of the plan; set before the survey, 0 until then */
-    bool is_dry_run;           /* the plan will not be stored; set before the survey */
-    bool is_preview;           /* of a child, for its parent's plan; set before the survey */
-    bool is_rehearsed;         /* by such a preview; set before the survey */
-    const char *spelling_hint; /* the first warning about look-alike text, or NULL */
+    json_t *json;           /* the job as given, for the record; times normalised to seconds */
+    dr_wall_ms planned_at;  /* the moment of the plan; set before the survey, 0 until then */
+    bool is_dry_run;        /* the plan will not be stored; set before the survey */
+    bool is_preview;        /* of a child, for its parent's plan; set before the survey */
+    bool is_rehearsed;      /* by such a preview; set before the survey */
+    bool is_policy;         /* set before the survey */
+    uint64_t earlier_items; /* of the same job's last run that was not undone; 0: none is known */
+    const char *spelling_hint;    /* the first warning about look-alike text, or NULL */
     struct dr_warnings *warnings; /* complete after dr_request_resolve */
 };
 

@@ -3,6 +3,7 @@
 #include "jobs/purge/plan_private.h"
 
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "sql/table/guard.h"
 
 static enum dr_code guard_filter(const struct dr_plan *p, const struct dr_collection *c,
@@ -24,7 +25,7 @@ static enum dr_code guard_collection(const struct dr_plan *p, const struct dr_co
                                      struct dr_err *err)
 {
     struct dr_collection seen = *c;
-    bool do_all_stay = dr_plan_may_keep_all(c, c->rows_referenced);
+    bool do_all_stay = !dr_plan_is_nightly(p) && dr_plan_may_keep_all(c, c->rows_referenced);
     for (const struct dr_sql_obstacle *o = c->obstacles; do_all_stay && o != NULL; o = o->next) {
         seen.keeps_parents = seen.keeps_parents && o->on_delete == DR_SQL_RESTRICT;
     }

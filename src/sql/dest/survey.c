@@ -108,7 +108,7 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
     if (x->db != NULL) {
         x->dialect = dr_sqldb_info(x->db)->dialect;
     }
-    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only) {
+    if (x->db != NULL && dr_sqldb_info(x->db)->is_read_only && !x->s->is_reader) {
         return dr_fail(err, DR_REFUSED, "it is read-only");
     }
     if (x->dialect != DR_SQL_SQLITE) {
@@ -488,6 +488,12 @@ static enum dr_code check_destination(struct survey *x, struct dr_err *err)
         DR_TRY(dr_dest_check_subscribers(x->db, to->schema,
                                          x->table == NULL ? to->table : DEST_LEDGER, NULL, x->arena,
                                          x->s->warnings, err));
+    }
+    if (x->s->is_reader) {
+        dr_warn(x->s->warnings, DR_WARN_NOT_CHECKED,
+                "the right to create and write the history table and " DEST_LEDGER
+                " was not checked");
+        return DR_OK;
     }
     return check_privileges(x, err);
 }

@@ -10,7 +10,8 @@
 struct dr_sql_mask_survey {
     const char *schema, *table;
     struct dr_masks masks; /* names and texts become what the server calls them */
-    const char *unmasked;  /* out: a checked expression for the rows that have a value to mask */
+    bool is_reader; /* a dry run by a login that cannot write, so a missing privilege only warns */
+    const char *unmasked; /* out: a checked expression for the rows that have a value to mask */
     struct dr_warnings *warnings;
 };
 /* DR_REFUSED, with the column and the remedy, if a mask does not fit the table. Only reads. The

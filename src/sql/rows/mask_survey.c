@@ -344,6 +344,13 @@ static enum dr_code check_privileges(struct surveying *x)
     const char *ignored = NULL;
     enum dr_code rc = t->dialect == DR_SQL_SQLITE ? DR_OK : ask(x, "-", NULL, &ignored);
     dr_str_clear(&x->sql);
+    if (rc == DR_DENIED && x->survey->is_reader) {
+        dr_warn(x->survey->warnings, DR_WARN_NOT_CHECKED,
+                "this login may not update the columns, so the masks were not tried; the real run "
+                "needs UPDATE");
+        dr_err_clear(x->err);
+        return DR_OK;
+    }
     if (rc == DR_DENIED) {
         return dr_fail(x->err, DR_REFUSED,
                        "%s.%s cannot be masked: this login may not update the columns; grant "

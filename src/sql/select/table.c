@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Questions about a table and its session that several files here ask. Planning thread. */
+#include "base/suggest.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
@@ -7,9 +8,15 @@ enum dr_code selection_find_column(const struct dr_sql_table *t, const char *key
                                    const struct dr_sql_column **out, struct dr_err *err)
 {
     *out = dr_sql_table_column(t, name);
-    return *out != NULL
-               ? DR_OK
-               : dr_fail(err, DR_INPUT, "%s: table %s has no column \"%s\"", key, t->name, name);
+    if (*out != NULL) {
+        return DR_OK;
+    }
+    struct dr_candidates names = {.wanted = name};
+    for (uint32_t i = 0; i < t->column_count && !t->column[i].is_rowid; i++) {
+        dr_candidates_add(&names, t->column[i].name);
+    }
+    return dr_fail(err, DR_INPUT, "%s: table %s has no column \"%s\"%s", key, t->name, name,
+                   dr_candidates_text(&names));
 }
 
 bool selection_leads_index(const struct dr_sql_table *t, const struct dr_sql_column *c)

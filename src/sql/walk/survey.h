@@ -38,6 +38,7 @@ struct dr_sql_survey {
     const char *key_index; /* may be NULL */
     const char *plan;      /* the server's EXPLAIN, in short */
     const char *advice;    /* may be NULL */
+    const char *new_index; /* the statement for an index that the expression lacks, or NULL */
     bool is_unique;        /* the walk is ordered by a unique key alone */
     bool uses_index;
     bool serves;          /* an index narrows what the expression selects */

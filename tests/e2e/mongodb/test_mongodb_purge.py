@@ -608,7 +608,8 @@ def a_policy_without_documents_to_delete_has_a_quiet_night(site):
         same(night(), (1, False))
         same(night(), (0, True))
         same(night(keep_newest={"count": 1, "by": "closed"}), (0, True))
-    site.refusal(REFUSED, *by_age("accounts", "typo"), "--allow-scan")
+    site.fill("users", [{"_id": 1, "closed": date(99)}], "closed")
+    assert "closed" in site.refusal(REFUSED, *by_age("users", "colsed"), "--allow-scan")
 
 
 CASES = [a_policy_without_documents_to_delete_has_a_quiet_night,

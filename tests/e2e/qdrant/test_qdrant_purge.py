@@ -80,7 +80,7 @@ def a_time_in_the_payload_gives_the_age(s):
     times = [forms(30.1), forms(29.9), {"s": 0, "ms": forms(40)["s"]}, {"s": [forms(40)["s"], forms(1)["s"]]}, {}]
     before = s.create(points=[{**point, "payload": {"tenant": "acme" if n < 5 else "other", "m": times[n % 5]}}
                               for n, point in enumerate(make_points(10))])
-    for field in "m.ms", "typo":
+    for field in "m.ms", "tennant":
         s.purge("--older-than", "30d", "--field", field, code=REFUSED)
     for n, words in enumerate((("m.s",), ("m.text",), ("m.ms", "--field-type", "milliseconds")), 1):
         s.purge("--older-than", "30d", "--field", *words)

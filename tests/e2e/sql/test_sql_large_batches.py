@@ -10,8 +10,6 @@ import paths  # noqa: F401
 from sql_site import open_site
 from harness import BLOCKED, INNODB, case, run_cases, same
 
-INCOMPLETE = 14
-
 
 def limit(db, kilobytes):
     db.admin(f"SET GLOBAL binlog_cache_size = 4096, GLOBAL max_binlog_cache_size = {kilobytes * 1024};")
@@ -60,7 +58,7 @@ def one_row_that_is_too_large_names_the_limit(db):
     db.drover("work")
     same(len(db.rows("mails")), 10)
     limit(db, 32)
-    db.drover("rollback", "1", "--yes", code=INCOMPLETE)
+    db.drover("rollback", "1", "--yes", code=BLOCKED)
     same(len(db.rows("mails")), 29)
     assert "max_binlog_cache_size" in db.drover("archive", "conflicts", "1")
     limit(db, 128)

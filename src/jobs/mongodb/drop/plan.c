@@ -10,6 +10,7 @@
 #include "base/words.h"
 #include "data/document.h"
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
 #include "jobs/mongodb/drop/chunk_table.h"
 #include "jobs/mongodb/drop/kind.h"
@@ -166,24 +167,6 @@ static void walk_chunks(struct dr_plan *p, struct dr_walk *w, enum dr_strategy s
     }
 }
 
-static enum dr_code need_consent(const struct dr_plan *p, const struct dr_collection *c,
-                                 const char *why, struct dr_err *err)
-{
-    const enum dr_strategy strategy = DR_BY_FULL_SCAN;
-    char rows[40];
-    if (p->request->allow_scan || (c->rows_total == 0 && c->is_counted && c->rows_matched == 0)) {
-        return DR_OK;
-    }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
-                   " shard%s. Set \"allow_scan\": true to accept that, or create an "
-                   "index, or set \"temp_index\": true",
-                   c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
-                   dr_human_count(c->rows_total, rows, sizeof rows),
-                   c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
-                   c->sharding == DR_UNSHARDED || p->survey->node_count == 1 ? "" : "s");
-}
-
 /* The first field that the filter compares, also inside of its $and. */
 static const char *first_field(const json_t *filter)
 {
@@ -203,6 +186,35 @@ static const char *first_field(const json_t *filter)
         }
     }
     return NULL;
+}
+
+static const char *index_statement(struct dr_plan *p, const struct dr_collection *c)
+{
+    const char *name = dr_plan_short_name(p, c);
+    const char *field = first_field(dr_mongodb_filter_of(p->request, name));
+    return dr_plan_text(p, "db.getCollection(%s).createIndex(%s)",
+                        dr_plan_json_text(p, json_string(name)),
+                        field == NULL ? "..." : dr_plan_json_text(p, json_pack("{s:i}", field, 1)));
+}
+
+static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c, const char *why,
+                                 struct dr_err *err)
+{
+    const enum dr_strategy strategy = DR_BY_FULL_SCAN;
+    char rows[40];
+    if (p->request->allow_scan || (c->rows_total == 0 && c->is_counted && c->rows_matched == 0)) {
+        dr_plan_advise_index(p, index_statement(p, c));
+        return DR_OK;
+    }
+    return dr_fail(err, DR_REFUSED,
+                   "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
+                   " shard%s. Set \"allow_scan\": true to accept that, or set \"temp_index\": "
+                   "true, or create an index: %s",
+                   c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
+                   dr_human_count(c->rows_total, rows, sizeof rows),
+                   c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
+                   c->sharding == DR_UNSHARDED || p->survey->node_count == 1 ? "" : "s",
+                   index_statement(p, c));
 }
 
 /* The server refuses a second index with the key of one that cannot serve, such as a hidden one.

@@ -2,6 +2,7 @@
 /* Says what a "mongodb.purge" job selects, and leaves the steps to "mongodb.drop". Pure. */
 #include "data/warning.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/nightly.h"
 #include "jobs/mongodb/purge/kind.h"
 
 static void describe_collection(struct dr_plan *p, const char *name, const json_t *facts)
@@ -34,6 +35,9 @@ enum dr_code dr_mongodb_purge_plan(struct dr_plan *p, struct dr_err *err)
     json_object_foreach(json_object_get(selection, "facts"), name, facts)
     {
         describe_collection(p, name, facts);
+    }
+    for (struct dr_warning *w = dr_warnings_first(p->warnings); w != NULL; w = w->next) {
+        w->code = w->code == DR_WARN_NOT_FOUND ? dr_warning_of_missing_field(p->request) : w->code;
     }
     return dr_mongodb_drop_plan(p, err);
 }

@@ -7,6 +7,7 @@
 
 #include "adapters/qdrant/collection.h"
 #include "base/json_build.h"
+#include "base/suggest.h"
 #include "jobs/qdrant/purge/kind.h"
 #include "store/legal_hold.h"
 
@@ -17,7 +18,8 @@ struct aging {
     const char *collection;
     struct dr_age *age;
     enum dr_time_type type;
-    bool is_policy, lacks_field;
+    bool is_routine, lacks_field;
+    struct dr_candidates names;
     bool has_days;                       /* texts without a time of day */
     bool has_last_day;                   /* the cutoff's own day is among them */
     bool refuses_texts, refuses_numbers; /* in a range, by strict mode and the field's index */
@@ -121,7 +123,13 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
     if (seen == 0 && age->type == DR_TIME_UNKNOWN) {
         DR_TRY(find_point(a, json_object(), &point, err));
     }
-    if (point != NULL && a->is_policy) { /* it may have deleted all points that had a value */
+    json_t *payload = json_object_get(point, "payload");
+    for (void *at = json_object_iter(payload); at != NULL;
+         at = json_object_iter_next(payload, at)) {
+        dr_candidates_add(&a->names, json_object_iter_key(at));
+    }
+    /* The job may have deleted all points that had a value. */
+    if (point != NULL && (a->is_routine || !dr_candidates_show_typo(&a->names))) {
         json_decref(point);
         DR_TRY(
             find_point(a,
@@ -129,13 +137,13 @@ static enum dr_code choose_type(struct aging *a, struct dr_err *err)
                                  "is_empty", "key", field, "key", field, "range", "lte",
                                  time_json(a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS, 0)),
                        &point, err));
-        a->lacks_field = point == NULL;
+        a->lacks_field = point == NULL && !a->names.has_wanted;
     }
     if (point != NULL) {
         return dr_fail(err, DR_REFUSED,
                        "no point has a plausible time in %s; check the name, or set "
-                       "\"older_than.type\" if it is right",
-                       field);
+                       "\"older_than.type\" if it is right%s",
+                       field, dr_candidates_text(&a->names));
     }
     DR_TRY(dr_age_choose_type(age, field, seen, &a->type, err));
     a->type = a->type == DR_TIME_UNKNOWN ? (a->refuses_numbers ? DR_TIME_TEXT : DR_TIME_SECONDS)
@@ -235,6 +243,8 @@ static enum dr_code examine(const struct dr_request *r, struct dr_store *store, 
     DR_TRY(dr_json_set(r->json, "planned_filter", filter, err));
     r->age->reading = dr_time_type_words(a->type);
     d->lacks_field = a->lacks_field;
+    d->other_fields = dr_arena_strdup(r->arena, dr_candidates_text(&a->names));
+    d->index_type = a->type == DR_TIME_TEXT ? "datetime" : "float";
     if (!dr_legal_has_holds(dr_store_legal_holds(store))) { /* it may be held */
         find_oldest(a, filter);
     }
@@ -247,7 +257,8 @@ static enum dr_code settle_age(const struct dr_request *r, struct dr_store *stor
     struct dr_qdrant_purge *d = r->details;
     struct aging a = {.collection = d->collection,
                       .age = r->age,
-                      .is_policy = dr_json_get_flag(r->json, "is_policy")};
+                      .names.wanted = r->age->column,
+                      .is_routine = dr_json_get_flag(r->json, "is_routine")};
     dr_age_fix(r->age, r->planned_at, 0);
     DR_TRY(dr_qdrant_open(r->store_url, &a.client, err));
     const enum dr_code rc = examine(r, store, &a, err);

@@ -7,8 +7,10 @@
 
 struct dr_qdrant_purge {
     const char *collection;
-    const char *resolved; /* after the survey: the collection behind an alias, or else the same */
-    bool lacks_field;     /* after the survey: no point has a value to take the age from */
+    const char *resolved;   /* after the survey: the collection behind an alias, or else the same */
+    const char *index_type; /* after the survey: of a payload index for the age */
+    const char *other_fields; /* with lacks_field: the end of its warning */
+    bool lacks_field;         /* after the survey: no point has a value to take the age from */
 };
 
 enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);

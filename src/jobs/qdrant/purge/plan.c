@@ -2,7 +2,9 @@
 /* Plans one erase and one verify step for each shard key that has matches. Pure. */
 #include <string.h>
 
+#include "base/words.h"
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
 #include "engine/request/age.h"
 #include "jobs/qdrant/purge/kind.h"
@@ -49,12 +51,22 @@ static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part
     part->strategy = field == NULL ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
     part->why = field == NULL ? "every field of the filter has a payload index"
                               : dr_plan_text(p, "%s has no payload index", field);
-    if (field != NULL && c->rows_total > SCANNED_POINTS_MAX && !p->request->allow_scan) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: %s, so all %s points would be read; create the index, or set "
-                       "\"allow_scan\": true",
-                       p->target, part->why, dr_plan_count_text(p, c->rows_total));
+    if (field == NULL) {
+        return DR_OK;
     }
+    const struct dr_qdrant_purge *d = p->request->details;
+    const bool is_age = p->request->age != NULL && dr_is_same_text(field, p->request->age->column);
+    const char *request = dr_plan_text(
+        p, "PUT /collections/%s/index %s", d->resolved,
+        dr_plan_json_text(p, json_pack("{s:s, s:s}", "field_name", field, "field_schema",
+                                       is_age ? d->index_type : "TYPE")));
+    if (c->rows_total > SCANNED_POINTS_MAX && !p->request->allow_scan && !dr_plan_is_nightly(p)) {
+        return dr_fail(err, DR_REFUSED,
+                       "%s: %s, so all %s points would be read; set \"allow_scan\": true, or "
+                       "create the index: %s",
+                       p->target, part->why, dr_plan_count_text(p, c->rows_total), request);
+    }
+    dr_plan_advise_index(p, request);
     return DR_OK;
 }
 
@@ -74,6 +86,12 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
                        "\"irreversible\": true to purge without an archive",
                        p->target, lossy);
     }
+    if (lossy != NULL && !p->request->irreversible) {
+        dr_warn(p->warnings, DR_WARN_NOT_CHECKED,
+                "vectors of the datatype %s cannot be restored, so a run with points to "
+                "delete needs --irreversible",
+                lossy);
+    }
     if (dr_json_get_flag(p->extra, "full_filter")) {
         dr_warn(
             p->warnings, DR_WARN_NOT_CHECKED_AGAIN,
@@ -87,8 +105,9 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
         dr_plan_add_scope(p, "alias of", "%s", d->resolved);
     }
     if (d->lacks_field) {
-        dr_warn(p->warnings, DR_WARN_NOT_FOUND, "no point has a value in %s; check the name",
-                p->request->age->column);
+        dr_warn(p->warnings, dr_warning_of_missing_field(p->request),
+                "no point has a value in %s; check the name%s", p->request->age->column,
+                d->other_fields);
     }
     json_t *filter = json_object_get(p->request->json, "filter");
     if (filter != NULL) {

@@ -8,6 +8,7 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "jobs/redis/purge/names.h"
@@ -297,9 +298,10 @@ static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struc
     }
     DR_TRY(dr_json_set(r->json, "planned_age", planned_age(age->now), err));
     if (dr_json_get_flag(found, "lacks_times")) {
-        dr_warn(r->warnings, DR_WARN_NOT_FOUND,
-                "no key that was read has a time in %s; check the name",
-                age->column != NULL ? age->column : "its value");
+        dr_warn(r->warnings, dr_warning_of_missing_field(r),
+                "no key that was read has a time in %s; check the name%s",
+                age->column != NULL ? age->column : "its value",
+                r->earlier_items > 0 ? "" : dr_json_get_string(found, "fields"));
     }
     return DR_OK;
 }

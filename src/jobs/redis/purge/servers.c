@@ -115,6 +115,10 @@ enum dr_code dr_redis_find_owner(const struct dr_plan *p, uint32_t slot, uint32_
 void dr_redis_warn_of_servers(struct dr_plan *p, struct dr_plan_part *part)
 {
     const json_t *down = json_object_get(p->extra, "down");
+    const char *needs = dr_json_get_string(p->extra, "run_needs");
+    if (needs[0] != '\0') {
+        dr_warn(p->warnings, DR_WARN_NOT_CHECKED, "%s", needs);
+    }
     if (json_is_false(json_object_get(p->extra, "info"))) {
         dr_warn(part->warnings, DR_WARN_HEALTH_UNWATCHED,
                 "INFO is not available: forks and lagging replicas go unnoticed, and an "

@@ -7,6 +7,7 @@
 #include <text/jobs/sql/mask/schema.yaml.h>
 
 #include "engine/plan/mask.h"
+#include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/options.h"
 #include "sql/rows/mask.h"
 
@@ -74,12 +75,13 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     return dr_sql_purge_parse(jr, r, err);
 }
 
-static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
-                           struct dr_survey **out, struct dr_err *err)
+static enum dr_code survey_masks(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_err *err)
 {
     struct sql_mask *m = r->details;
     struct dr_sqldb *db = NULL;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
+    DR_TRY(dr_sql_purge_check_reader(r, &m->survey.is_reader, err));
     DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     m->survey.schema = r->database;
     m->survey.table = m->purge.table;
@@ -87,7 +89,13 @@ static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
     const enum dr_code rc = dr_sql_mask_survey(db, &m->survey, r->arena, err);
     dr_sqldb_close(db);
     DR_TRY(rc);
-    DR_TRY(dr_json_set(r->json, "unmasked", json_string(m->survey.unmasked), err));
+    return dr_json_set(r->json, "unmasked", json_string(m->survey.unmasked), err);
+}
+
+static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err)
+{
+    DR_TRY(dr_sql_purge_suggest_tables(r, survey_masks(r, store, err), err));
     return dr_sql_purge_survey(r, store, out, err);
 }
 

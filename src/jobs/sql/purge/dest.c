@@ -5,6 +5,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "engine/request/parse.h"
+#include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/kind.h"
 
 enum { URL_BYTES_MAX = 2000 };
@@ -69,8 +70,15 @@ enum dr_code dr_sql_purge_guard_dest(const struct dr_request *r, struct dr_err *
     return DR_OK;
 }
 
-enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
-                                 struct dr_survey **out, struct dr_err *err)
+static enum dr_code survey_access(const struct dr_request *r, struct dr_err *err)
+{
+    struct dr_sql_purge *p = r->details;
+    DR_TRY(dr_sql_purge_check_reader(r, &p->move.is_reader, err));
+    return dr_sql_purge_is_move(r) ? dr_dest_survey(&p->move, r->arena, err) : DR_OK;
+}
+
+static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
     DR_TRY(dr_sql_purge_find_table(r, store, err));
@@ -87,12 +95,18 @@ enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *st
     }
     enum dr_code rc = dr_sql_purge_survey_fixed(r, store, out, err);
     p->move.source = (struct dr_dest_table){r->store_url, r->database, p->table};
-    if (rc == DR_OK && dr_sql_purge_is_move(r)) {
-        rc = dr_dest_survey(&p->move, r->arena, err);
+    if (rc == DR_OK) {
+        rc = survey_access(r, err);
     }
     if (rc != DR_OK) {
         dr_survey_destroy(*out);
         *out = NULL;
     }
     return rc;
+}
+
+enum dr_code dr_sql_purge_survey(const struct dr_request *r, struct dr_store *store,
+                                 struct dr_survey **out, struct dr_err *err)
+{
+    return dr_sql_purge_suggest_tables(r, survey(r, store, out, err), err);
 }

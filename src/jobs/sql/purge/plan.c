@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
 #include "jobs/sql/purge/kind.h"
 #include "obs/log.h"
@@ -85,11 +86,21 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
                    f->advice == NULL ? "" : f->advice);
 }
 
+/* A walk along a unique key needs no consent for a backlog, and reads no more on later nights. In a
+ * small table, the server may pass over an index that it has used before. */
+static bool may_scan(const struct dr_plan *p, const struct dr_collection *c,
+                     const struct dr_sql_survey *f)
+{
+    return (f->uses_index && f->is_unique && dr_plan_is_nightly(p)) ||
+           (p->request->earlier_items > 0 &&
+            (f->uses_index || c->rows_total <= DR_SQL_SORTED_ROWS_MAX));
+}
+
 static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
                                const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (p->request->allow_scan || f->uses_index || f->serves || f->key == NULL ||
-        c->rows_total == 0) {
+        c->rows_total == 0 || may_scan(p, c, f)) {
         return DR_OK;
     }
     return dr_fail(err, DR_REFUSED,
@@ -120,7 +131,7 @@ static const struct dr_index *find_better(const struct dr_plan *p, const struct 
 static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *c,
                                  const struct dr_sql_survey *f, struct dr_err *err)
 {
-    if (p->request->allow_scan || c->rows_total == 0) {
+    if (p->request->allow_scan || c->rows_total == 0 || may_scan(p, c, f)) {
         return DR_OK;
     }
     const struct dr_index *better = find_better(p, c, f);
@@ -130,8 +141,10 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
         return dr_fail(err, DR_REFUSED,
                        "%s: no index serves the expression, so scan (low) would read %s rows for "
                        "the %s that match. Set \"allow_scan\": true to accept that, "
-                       "or create an index",
-                       p->target, rows, matched);
+                       "or %s",
+                       p->target, rows, matched,
+                       f->new_index != NULL ? dr_plan_text(p, "run %s", f->new_index)
+                                            : "create an index");
     }
     return dr_fail(err, DR_REFUSED,
                    "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
@@ -181,7 +194,7 @@ static enum dr_code guard_table(struct dr_plan *p, const struct dr_collection *c
                            "no selected row without children was found in time; raise "
                            "read_timeout in the URL, or use --with-children or --skip-referenced",
                            err));
-    } else if (dr_plan_may_keep_all(c, f->references.rows)) {
+    } else if (dr_plan_may_keep_all(c, f->references.rows) && !dr_plan_is_nightly(p)) {
         DR_TRY(guard_cascades(
             p, "use --with-children or --skip-referenced, or purge the children first", err));
     }
@@ -224,7 +237,7 @@ static void tell_references(struct dr_plan *p, const struct dr_sql_survey *f,
     if (f->references.rows > 0) {
         dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
                 "%s of the selected rows will stay, because rows of %s%s refer to "
-                "them; --with-children deletes those too",
+                "them; --with-children deletes those too, --set-null unlinks them",
                 dr_plan_count_text(p, f->references.rows),
                 strchr(f->references.tables, ',') != NULL ? "one or more of " : "",
                 f->references.tables[0] != '\0' ? f->references.tables : "other tables");
@@ -257,6 +270,9 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
     DR_TRY(guard_table(p, c, f, err));
     dr_sql_purge_tell_selection(p);
     plan_move(p, w);
+    if (f->new_index != NULL && !f->serves) {
+        dr_plan_advise_index(p, f->new_index);
+    }
     const bool is_all_dropped = dr_sql_purge_plan_partitions(p, w);
     if (c->rows_matched == 0 && c->chunk[0].is_rows_known && !is_all_dropped) {
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;

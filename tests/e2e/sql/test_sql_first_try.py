@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: long
+"""A first plan finds a quoted name, corrects a wrong one, gives an index that works, and needs no right to write.
+test_sql_first_try.py BUILD [--long] [NAME...]; see support/harness.py."""
+import os
+import pathlib
+import re
+import sys
+
+import paths  # noqa: F401
+from sql_site import open_site
+from harness import ALL, INPUT, NOT_FOUND, REFUSED, case, run_cases, same
+
+
+def plan(db, table, *options, verb="purge", url=None, **expected):
+    return db.drover("sql", verb, "--url", url or db.url, "--table", table, "--dry-run", *options, **expected)
+
+
+@case("sqlite", "postgres", long=ALL)
+def names_are_read_as_the_client_prints_them(db):
+    schema, name = {"sqlite": ("main", '"User"'), "postgres": ("public", '"User"'),
+                    "mariadb": ("`drover`", "`User`")}[db.dialect]
+    db.fill(name, "id int PRIMARY KEY, created_at int", "n, n", 10)
+    assert "created_at" in plan(db, name, "--older-than", "1d", "--field", "createdAt", code=INPUT)
+    assert "User" in plan(db, "usre", "--where", "id < 3", code=NOT_FOUND)
+    db.purge(name, "id = 1")
+    db.purge(f"{schema}.{name}", "id = 2")
+    same(len(db.rows(name)), 8)
+    db.drover("rollback", "1", "--yes")
+    same(len(db.rows(name)), 9)
+
+
+@case("sqlite", "postgres", long=ALL)
+def the_index_of_the_first_plan_serves_later_runs(db):
+    db.fill("audit", "id int PRIMARY KEY, kind int, at bigint", "n, 1, 1600000000 + n * 900000")
+    backlog, night = ("--older-than", "90d", "--field", "at"), ("--where", "kind = 1 AND at < 1603000000")
+    statement = re.search("CREATE INDEX[^;]*;", plan(db, "audit", *backlog))[0]
+    assert statement in plan(db, "audit", *night, code=REFUSED)
+    db.sql(statement)
+    assert "INDEX" not in plan(db, "audit", *backlog) + plan(db, "audit", *night)
+
+
+def plan_every_kind(db, url):
+    said = [plan(db, "t", "--where", "id <= 123", *options, verb=verb, url=url) for verb, *options in (
+        ("purge",), ("purge", "--irreversible"), ("purge", "--dest", url, "--into", "old"),
+        ("purge", "--keep-newest", "1", "--newest-by", "id"), ("mask", "--mask", "note=null"))]
+    assert all(re.search("12[23]", text) for text in said), said
+    return said
+
+
+@case("postgres", long=("mariadb", "mysql"))
+def a_dry_run_needs_only_a_login_that_reads(db):
+    db.fill("t", "id int PRIMARY KEY, note text", "n, 'x'")
+    db.admin(f"CREATE USER reader {'PASSWORD' if db.kind == 'postgres' else 'IDENTIFIED BY'} 'first';"
+             "GRANT SELECT ON t TO reader;")
+    url = db.url.replace(f"drover:{db.password_url}", "reader:first")
+    *purges, mask = plan_every_kind(db, url)
+    assert all("DELETE" in said for said in purges) and "UPDATE" in mask, (purges, mask)
+    db.purge("t", "id <= 123", "--dest", url, "--into", "old", url=url, code=REFUSED)
+
+
+@case("sqlite", "postgres", long=ALL)
+def a_dry_run_works_on_a_read_only_database(db):
+    db.fill("t", "id int PRIMARY KEY, note text", "n, 'x'")
+    if db.kind == "sqlite":
+        os.chmod(db.folder, 0o444)
+    elif db.kind == "postgres":
+        data = db.admin("SHOW data_directory;").strip()
+        db.tell("halt")
+        pathlib.Path(data, "standby.signal").touch()
+        db.tell("again")
+    else:
+        db.admin("SET GLOBAL read_only = 1;")
+    said = plan_every_kind(db, db.url)
+    assert all("read-only" in text for text in said) or (db.kind == "sqlite" and os.geteuid() == 0), said
+    if db.kind == "postgres":
+        db.admin("SELECT pg_promote();")
+
+
+sys.exit(run_cases(open_site))
