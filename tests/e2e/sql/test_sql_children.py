@@ -128,7 +128,7 @@ def create_companies(site):
 @case("sqlite", "postgres", "mariadb", long=(*ALL, "pgbouncer-transaction"))
 def a_purge_of_one_customer_names_what_it_leaves(site):
     tables = create_companies(site)
-    same(advice(site.purge("companies", "id > 3", CHILDREN)), [])
+    same(advice(site.purge("companies", "owner IS NOT NULL", CHILDREN)), [])
     options = options_in(site.purge("companies", "id = 1", CHILDREN))
     same(options[1::2], ["events.company_id=companies", "parcels.order_id=orders"])
     same(counts(site, *tables), [2, 2, 4, 4, 4])
@@ -198,6 +198,17 @@ def a_login_that_only_reads_gets_the_same_counts(site):
     if site.dialect == "postgres":
         site.admin("ALTER ROLE drover SET default_transaction_read_only = on")
         same(layout(site, "users", "id = 2", CHILDREN, "--sample", "1")[0], 1)
+
+
+@case("postgres")
+def the_plan_looks_at_other_schemas_and_later_nights(site):
+    create_companies(site)
+    url = create_login(site, "ALL")
+    site.sql("REVOKE INSERT ON orders FROM guest; DELETE FROM orders WHERE company_id = 4;"
+             "CREATE SCHEMA stats; CREATE TABLE stats.hits AS SELECT 2 company_id")
+    assert re.search("orders.*INSERT", site.purge("companies", "id > 3", CHILDREN, url=url))
+    said = site.drover("tenant", "drop", "--url", site.url, "--tenant", "company_id=2", "--dry-run")
+    assert "stats.hits.company_id=companies" in options_in(said)
 
 
 @case("postgres", long=SERVERS)

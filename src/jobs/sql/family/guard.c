@@ -149,7 +149,7 @@ static void guard_zone(const struct family_model *m, const struct family_table *
         if (strcmp(t->handle.at[i]->described->base_type, "timestamp") == 0) {
             dr_sql_fail(&m->db->x, DR_REFUSED,
                         "%s has a TIMESTAMP in its key; write the expression in UTC and set "
-                        "\"where_timezone\" to UTC",
+                        "\"where_timezone\" to UTC, which changes what the expression selects",
                         t->shown);
         }
     }

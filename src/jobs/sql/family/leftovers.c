@@ -16,8 +16,9 @@ enum { LOOKS_MAX = 200, SCANNED_ROWS_MAX = 100000 };
 
 struct search {
     struct family_model *model;
-    const json_t *tenant;       /* or NULL */
-    struct family_rows columns; /* schema, table, column */
+    const json_t *tenant;               /* or NULL */
+    struct family_rows columns;         /* schema, table, column */
+    const struct family_table *tenants; /* the table in which the tenant's row stays, or NULL */
     size_t looks;
     struct dr_str tables, options;
 };
@@ -27,25 +28,32 @@ static bool is_generic(const char *name)
     return dr_sql_token_is((struct dr_sql_token){name, strlen(name)}, "id _id pk uuid guid key");
 }
 
-void family_guard_tenant(const struct family_model *m, const json_t *tenant)
+void family_guard_tenant(struct family_model *m, const json_t *tenant)
 {
     const char *column = dr_json_get_text(tenant, "column");
-    const struct family_table *first = NULL;
-    for (size_t i = m->order_count; column != NULL && is_generic(column) && i-- > 0;) {
+    size_t tables = 0, keys = 0;
+    int64_t number = 0;
+    for (size_t i = 0; column != NULL && is_generic(column) && i < m->order_count; i++) {
         const struct family_table *t = m->order[i];
         const struct family_column *c = family_column_find(t, column);
-        if (t->seed == NULL || t->key.count != 1 || t->key.at[0] != c ||
-            family_is_reference(t, c)) {
-            continue;
+        if (t->seed != NULL && c != NULL && !family_is_reference(t, c)) {
+            tables++;
+            keys += t->key.count == 1 && t->key.at[0] == c;
         }
-        if (first != NULL) {
-            dr_sql_fail(&m->db->x, DR_REFUSED,
-                        "%s is the key of both %s and %s, so it would choose unrelated rows; name "
-                        "the column that refers to the tenant, as in --tenant account_id=42 "
-                        "--tenant-row accounts.%s",
-                        column, first->shown, t->shown, column);
-        }
-        first = t;
+    }
+    if (tables < 2) {
+        return;
+    }
+    const char *text =
+        dr_sql_format(&m->db->x,
+                      "%s chooses rows in %zu tables that may be unrelated; name the referring "
+                      "column, as in --tenant account_id=42 --tenant-row accounts.%s",
+                      column, tables, column);
+    /* Numbers repeat from table to table, and UUIDs do not. */
+    if (keys > 1 && dr_parse_i64(dr_json_get_text(tenant, "value"), &number)) {
+        dr_sql_fail(&m->db->x, DR_REFUSED, "%s", text);
+    } else {
+        dr_warn(m->warnings, DR_WARN_SELECTS_MORE, "%s", text);
     }
 }
 
@@ -140,6 +148,15 @@ static void report(struct search *s, const struct family_table *t, bool has_rows
     }
 }
 
+/* The seed would include the rows that are kept, and only one slice of a list. */
+static bool deletes_any(struct family_model *m, const struct family_table *t, const char *condition)
+{
+    return t->seed != NULL && t->rows == t->chosen - t->kept
+               ? dr_sql_count(&m->db->x, "SELECT 1 FROM %s WHERE %s LIMIT 1",
+                              family_census_chosen(m, t), condition) > 0
+               : family_census_has(m, t, condition);
+}
+
 static void look_for_children(struct search *s, struct family_table *parent,
                               const struct dr_value *listed)
 {
@@ -152,7 +169,7 @@ static void look_for_children(struct search *s, struct family_table *parent,
         family_columns_add(db, &l.from, c);
         const char *has_child =
             family_is_in(db, family_converted(db, &l), &l.from, unreached_rows(db, t));
-        report(s, t, is_costly(db, t, c) || family_census_has(s->model, parent, has_child),
+        report(s, t, is_costly(db, t, c) || deletes_any(s->model, parent, has_child),
                dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name, parent->shown));
     }
     end_look(s);
@@ -178,21 +195,40 @@ static void find_children(struct search *s, struct family_table *parent)
     }
 }
 
-/* `column` is NULL for the table's key. */
+/* `column` is NULL for the table's key. Without `parent`, this is the tenant's own table. */
 static void look_for_tenant(struct search *s, const char *schema, const char *table,
-                            const char *column)
+                            const char *column, const struct family_table *parent)
 {
     struct family_db *db = s->model->db;
     struct family_table *t = begin_look(s, schema, table);
-    if (t != NULL && (column != NULL || (t->key.count == 1 && family_has_own_key(t)))) {
-        column = column != NULL ? column : t->key.at[0]->name;
-        const char *is_own = family_has_value(db, t, column, dr_json_get_text(s->tenant, "value"));
+    struct family_column *c = t == NULL        ? NULL
+                              : column != NULL ? family_column_find(t, column)
+                              : t->key.count == 1 && family_has_own_key(t) ? t->key.at[0]
+                                                                           : NULL;
+    if (c != NULL && t != parent) {
+        const char *is_own = family_has_value(db, t, c->name, dr_json_get_text(s->tenant, "value"));
         report(s, t,
-               dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1", unreached_rows(db, t),
-                            is_own) > 0,
-               dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, column));
+               is_costly(db, t, c) || dr_sql_count(&db->x, "SELECT 1 FROM %s AND %s LIMIT 1",
+                                                   unreached_rows(db, t), is_own) > 0,
+               parent == NULL ? dr_sql_format(&db->x, "--tenant-row %s.%s", t->shown, c->name)
+                              : dr_sql_format(&db->x, "--relation %s.%s=%s", t->shown, c->name,
+                                              parent->shown));
+        s->tenants = parent == NULL && s->options.len > 0 ? t : parent;
     }
     end_look(s);
+}
+
+/* The tenant column chooses rows only in the job's schema. */
+static void find_other_schemas(struct search *s)
+{
+    const char *column = dr_json_get_text(s->tenant, "column");
+    for (size_t i = 0; s->tenants != NULL && i < s->columns.count && s->looks < LOOKS_MAX; i++) {
+        const struct dr_value *listed = s->columns.at[i];
+        if (strcmp(family_cell(listed), s->model->database) != 0 &&
+            strcmp(family_cell(&listed[2]), column) == 0) {
+            look_for_tenant(s, family_cell(listed), family_cell(&listed[1]), column, s->tenants);
+        }
+    }
 }
 
 /* A foreign key of the tenant column shows the tenant's table, and otherwise the column's name. */
@@ -205,7 +241,7 @@ static void find_tenant_row(struct search *s)
         for (uint32_t n = 0; n < t->foreign_key_count; n++) {
             const struct dr_sql_foreign_key *k = &t->foreign_key[n];
             if (k->columns.count == 1 && strcasecmp(k->child_column[0], column) == 0) {
-                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0]);
+                look_for_tenant(s, k->parent_schema, k->parent_table, k->parent_column[0], NULL);
                 return;
             }
         }
@@ -214,12 +250,12 @@ static void find_tenant_row(struct search *s)
         const char *table = family_cell(&s->columns.at[i][1]);
         if ((i == 0 || strcmp(table, family_cell(&s->columns.at[i - 1][1])) != 0) &&
             is_id_of(column, table)) {
-            look_for_tenant(s, family_cell(s->columns.at[i]), table, NULL);
+            look_for_tenant(s, family_cell(s->columns.at[i]), table, NULL, NULL);
         }
     }
 }
 
-void family_leftovers_find(struct family_model *m, const json_t *job)
+void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hint)
 {
     struct search s = {
         .model = m, .tenant = json_object_get(job, "tenant"), .columns = list_columns(m)};
@@ -228,6 +264,7 @@ void family_leftovers_find(struct family_model *m, const json_t *job)
     }
     if (s.tenant != NULL && json_object_get(s.tenant, "row") == NULL) {
         find_tenant_row(&s);
+        find_other_schemas(&s);
     }
     for (size_t i = m->order_count; i-- > 0;) {
         struct family_table *t = m->order[i];
@@ -237,7 +274,7 @@ void family_leftovers_find(struct family_model *m, const json_t *job)
         }
     }
     if (s.options.len > 0) {
-        dr_warn(m->warnings, DR_WARN_TABLES_LEFT,
+        dr_warn(m->warnings, is_hint ? DR_WARN_LIKELY_CHILDREN : DR_WARN_TABLES_LEFT,
                 "related rows seem to stay in %s; to delete them too, add%s", s.tables.data,
                 s.options.data);
     }

@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/json_build.h"
 #include "data/warning.h"
 #include "jobs/sql/family/kind.h"
 #include "sql/db/sqldb_catalog.h"

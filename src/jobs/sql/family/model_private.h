@@ -242,9 +242,9 @@ bool family_unlink_like_triggers(struct family_model *m, json_t *job);
 
 /* After the census: warns of tables that seem to keep rows of the same customer. Adds them to the
  * model, so describe that first. */
-void family_leftovers_find(struct family_model *m, const json_t *job);
-/* Refuses a tenant column such as "id", which means something else in each table. */
-void family_guard_tenant(const struct family_model *m, const json_t *tenant);
+void family_leftovers_find(struct family_model *m, const json_t *job, bool is_hint);
+/* Refuses or warns of a tenant column such as "id", which means something else in each table. */
+void family_guard_tenant(struct family_model *m, const json_t *tenant);
 
 /* ---- convert.c ---- */
 

@@ -9,6 +9,7 @@
 #include "jobs/sql/family/run_private.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/table/outline.h"
 #include "sql/text/sqltext.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -302,8 +303,40 @@ static bool names_rows(struct family_model *m, const struct dr_request *r)
         return false;
     }
     const struct family_table *t = family_model_table(m, p->table);
-    return t != NULL &&
-           (t->chosen == 1 || (t->key.count > 0 && dr_sql_has_name(p->where, t->key.at[0]->name)));
+    if (t == NULL) {
+        return false;
+    }
+    for (const struct family_index *x = t->indexes; x != NULL; x = x->next) {
+        if (x->described->is_unique && x->columns.count > 0 &&
+            dr_sql_has_name(p->where, x->columns.at[x->columns.count - 1]->name)) {
+            return true;
+        }
+    }
+    return t->chosen == 1 &&
+           dr_outline_has_word(p->where,
+                               "id uuid email name username login slug phone number no code");
+}
+
+/* The check of the undo refuses only for tables that lose rows today. */
+static void foresee_privileges(struct family_model *m)
+{
+    struct family_db *db = m->db;
+    for (size_t i = 0; i < m->order_count && db->x.dialect != DR_SQL_SQLITE; i++) {
+        const struct family_table *t = m->order[i];
+        const struct dr_sql_undo_check_table table = {db->server, db->x.arena, t->schema, t->name,
+                                                      NULL};
+        const char *obstacle = NULL;
+        if (t->rows > 0 || !family_is_connected(db)) {
+            continue;
+        }
+        db->x.rc = dr_sql_undo_check_privileges(&table, false, &obstacle, &db->err);
+        if (dr_sql_forgive(&db->x, DR_REFUSED)) {
+            dr_warn(m->warnings, DR_WARN_MISSING_PRIVILEGE,
+                    "a run that finds rows in %s will be refused, because this "
+                    "login could not put them back; grant INSERT on it",
+                    t->shown);
+        }
+    }
 }
 
 static void add_warnings(struct family_model *m, const struct dr_request *r, const json_t *job)
@@ -311,7 +344,10 @@ static void add_warnings(struct family_model *m, const struct dr_request *r, con
     if (family_ok(m->db) && !is_erasure(r) &&
         !json_is_false(json_object_get(job, "with_children")) &&
         (r->is_dry_run || names_rows(m, r))) {
-        family_leftovers_find(m, job);
+        family_leftovers_find(m, job, !names_rows(m, r));
+    }
+    if (!is_erasure(r) && !r->irreversible && !m->has_inline_sets) {
+        foresee_privileges(m);
     }
     if (m->has_inline_sets) {
         dr_warn(m->warnings, DR_WARN_NOT_CHECKED,
