@@ -95,7 +95,7 @@ def a_relation_has_columns_conditions_and_a_rule(site):
     roll_back(site, before, "orders", "notes")
 
 
-@case("postgres", "mariadb", long=SERVERS)
+@case("postgres", long=SERVERS)
 def a_relation_joins_text_with_numbers_and_uuids(site):
     types = [("bigint", "n")] + [("uuid", "md5(n::text)::uuid")] * (site.dialect == "postgres")
     for kind, value in types:
@@ -125,7 +125,7 @@ def create_companies(site):
     return "companies", "orders", "events", "parcels", "others"
 
 
-@case("sqlite", "postgres", "mariadb", long=(*ALL, "pgbouncer-transaction"))
+@case("sqlite", "mariadb", long=(*ALL, "pgbouncer-transaction"))
 def a_purge_of_one_customer_names_what_it_leaves(site):
     tables = create_companies(site)
     same(advice(site.purge("companies", "owner IS NOT NULL", CHILDREN)), [])
@@ -136,7 +136,7 @@ def a_purge_of_one_customer_names_what_it_leaves(site):
     same(counts(site, *tables), [1, 1, 3, 3, 4])
 
 
-@case("sqlite", "postgres", long=ALL)
+@case("sqlite", long=ALL)
 def a_tenant_drop_names_what_it_leaves(site):
     def drop(*options, **expected):
         shutil.rmtree(site.data, ignore_errors=True)

@@ -7,6 +7,7 @@
 #include "data/warning.h"
 #include "engine/plan/builder.h"
 #include "engine/plan/columns.h"
+#include "engine/plan/nightly.h"
 #include "engine/plan/totals.h"
 #include "jobs/sql/family/model_private.h"
 #include "jobs/sql/purge/kind.h"
@@ -208,6 +209,10 @@ enum dr_code dr_sql_family_plan(struct dr_plan *p, struct dr_err *err)
     add_tree(p, tree);
     if (dr_json_get_count(p->extra, "rows") > 0) {
         add_steps(p, false);
+    }
+    const struct dr_sql_survey *root = p->survey->sql;
+    if (root != NULL && root->new_index != NULL && !root->serves && dr_plan_is_nightly(p)) {
+        dr_plan_advise_index(p, root->new_index);
     }
     const bool is_tenant = json_object_get(p->request->json, "tenant") != NULL;
     DR_TRY(dr_plan_guard_sight(p, is_tenant, err));

@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "data/warning.h"
 #include "jobs/sql/family/run_private.h"
+#include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/kind.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/outline.h"
@@ -413,7 +414,7 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     DR_AUTO(json) json_t *job = rc == DR_OK ? dr_sql_purge_first_spec(r) : NULL;
     *out = NULL;
     if (job == NULL) {
-        return rc == DR_OK ? dr_fail_text(err) : rc;
+        return rc == DR_OK ? dr_fail_text(err) : dr_sql_purge_suggest_tables(r, rc, err);
     }
     if (r->is_rehearsed) {
         expect_family(r, job);
@@ -432,5 +433,5 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
         dr_survey_destroy(*out);
         *out = NULL;
     }
-    return rc;
+    return dr_sql_purge_suggest_tables(r, rc, err);
 }

@@ -184,7 +184,7 @@ static const char *rehearse(struct family_run *r, struct family_table *t,
     }
     const char *why = family_ok(db) ? "the first rows are too large or too many"
                                     : dr_sql_format(&db->x, "%s", db->err.msg);
-    if (db->x.rc != DR_NOMEM && !db->has_bad_text) {
+    if (!db->has_bad_text) {
         (void)family_result(db, NULL);
     }
     return why;
