@@ -4,6 +4,7 @@
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/queue/neighbours.h"
 #include "sql/db/sqldb.h"
 
 struct search {
@@ -51,7 +52,8 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     DR_AUTO(json) json_t *job = NULL;
     if (op->started_at == 0 || op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
         op->is_archive_expired || json_object_get(s->asked, op->store_url) != NULL ||
-        (op->status == DR_O_RUNNING && dr_queue_is_owned(s->queue, holder, sizeof holder))) {
+        (op->status == DR_O_RUNNING &&
+         dr_queue_is_attended(s->queue, op->id, holder, sizeof holder))) {
         return DR_OK;
     }
     const enum dr_code rc = dr_job_read_stored(s->queue, op->id, &job, err);

@@ -21,6 +21,7 @@
 #include "care/account.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/neighbours.h"
 #include "store/store.h"
 
 enum {
@@ -339,7 +340,7 @@ static void write_due(struct dr_mirror *m, bool is_last)
 static void look(struct dr_mirror *m, bool is_last)
 {
     struct dr_err err = {0};
-    const int64_t term = dr_queue_begin_leading(m->config.queue);
+    const int64_t term = dr_queue_begin_duty(m->config.queue, DR_DUTY_MIRROR, is_last);
     if (term == 0) {
         return;
     }
@@ -351,7 +352,7 @@ static void look(struct dr_mirror *m, bool is_last)
         dr_log_err(m->config.log, DR_LOG_WARN, "the queue cannot be read for status records", &err);
     }
     write_due(m, is_last);
-    dr_queue_end_leading(m->config.queue);
+    dr_queue_end_duty(m->config.queue, DR_DUTY_MIRROR);
 }
 
 /* --- the thread --------------------------------------------------------------------------------

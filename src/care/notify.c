@@ -17,6 +17,7 @@
 #include "engine/operation/show.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/documents.h"
+#include "engine/queue/neighbours.h"
 #include "engine/queue/watch.h"
 #include "engine/secrecy/secrecy.h"
 
@@ -331,7 +332,7 @@ static void *notifier_main(void *arg)
     struct dr_notifier *n = arg;
     for (bool is_last = false; !is_last;) {
         is_last = !dr_bell_wait(&n->stop, LOOK_MS);
-        const int64_t term = dr_queue_begin_leading(n->queue);
+        const int64_t term = dr_queue_begin_duty(n->queue, DR_DUTY_NOTIFY, is_last);
         if (term == 0) {
             continue;
         }
@@ -339,7 +340,7 @@ static void *notifier_main(void *arg)
             n->term = term;
             look_and_send(n, is_last);
         }
-        dr_queue_end_leading(n->queue);
+        dr_queue_end_duty(n->queue, DR_DUTY_NOTIFY);
     }
     return NULL;
 }
@@ -361,9 +362,12 @@ static enum dr_code start(struct dr_notifier *n, const json_t *config, struct dr
     DR_TRY(read_hooks(config, &webhook, &command, err));
     dr_outbox_init(&n->outbox, webhook, command, "notification", n->log);
     n->since = dr_queue_now(n->queue);
-    if (!dr_queue_is_shared(n->queue) && load(n)) {
-        n->term = 1;
+    n->term =
+        dr_queue_is_shared(n->queue) ? 0 : dr_queue_begin_duty(n->queue, DR_DUTY_NOTIFY, false);
+    if (n->term != 0) {
+        (void)load(n);
         save(n); /* before any work, so that a crash cannot hide the first ending */
+        dr_queue_end_duty(n->queue, DR_DUTY_NOTIFY);
     }
     return pthread_create(&n->thread, NULL, notifier_main, n) == 0
                ? DR_OK

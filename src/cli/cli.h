@@ -13,6 +13,7 @@
 struct dr_cli_stop {
     atomic_bool is_asked;
     atomic_bool is_graceful;
+    atomic_bool is_by_keyboard; /* the last signal was SIGINT */
 };
 
 /* Run one command; returns the exit code (cli/exits.h). Blocks as long as the command takes.

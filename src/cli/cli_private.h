@@ -30,9 +30,10 @@
 #include "store/store.h"
 #include "tables/port.h"
 
-struct dr_port;   /* care/catalog.h */
-struct dr_served; /* served.h */
-struct dr_yaml;   /* base/yaml.h */
+struct dr_admit_plan; /* engine/worker/admit.h */
+struct dr_port;       /* care/catalog.h */
+struct dr_served;     /* served.h */
+struct dr_yaml;       /* base/yaml.h */
 
 struct dr_cli {
     const struct dr_args *args;
@@ -206,10 +207,24 @@ void dr_cli_close_folder(struct dr_cli *c);
 DR_MUST enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err);
 /* The same also on shared state, where dr_cli_own needs no folder. */
 DR_MUST enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err);
-/* The same, but sets c->is_following instead of failing when the owner will do the work: a daemon,
- * or the run that waits in the pause of `op` (NULL: a new operation). */
-DR_MUST enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op,
-                                        struct dr_err *err);
+/* The same, but other commands may work there too (engine/queue/neighbours.h). */
+DR_MUST enum dr_code dr_cli_share(struct dr_cli *c, struct dr_err *err);
+/* Takes the operation, or the whole folder if it needs that. */
+DR_MUST enum dr_code dr_cli_take(struct dr_cli *c, const struct dr_op *op, struct dr_err *err);
+/* The same, but sets c->is_following instead of failing when another process will do the work: a
+ * daemon, or the run that waits in the pause of `op`. */
+DR_MUST enum dr_code dr_cli_take_or_follow(struct dr_cli *c, const struct dr_op *op,
+                                           struct dr_err *err);
+/* The same for a plan, which is stored only if the work can begin. */
+DR_MUST enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan,
+                                      int64_t *op_id_out, struct dr_err *err);
+
+/* --- interrupt.c --- */
+/* After a signal has ended the work on an operation (0: on all): DR_STOPPED, with what may follow.
+ * If that was Ctrl-C on a terminal, the second first offers to stop or undo the operation. */
+DR_MUST enum dr_code dr_cli_fail_interrupted(const struct dr_cli *c, int64_t op_id,
+                                             struct dr_err *err);
+DR_MUST enum dr_code dr_cli_offer_stop(struct dr_cli *c, int64_t op_id, struct dr_err *err);
 
 /* --- follow.c --------------------------------------------------------------------------------- */
 /* From here on, Ctrl-C finishes the current batch before exiting. */
@@ -293,6 +308,8 @@ DR_CLI_ACTION(dr_cli_pause);
 DR_CLI_ACTION(dr_cli_resume);
 DR_CLI_ACTION(dr_cli_stop_op);
 DR_CLI_ACTION(dr_cli_stop_now);
+/* A whole rollback that is confirmed already. */
+DR_MUST enum dr_code dr_cli_undo(struct dr_cli *c, const struct dr_op *op, struct dr_err *err);
 DR_CLI_ACTION(dr_cli_rollback);
 DR_CLI_ACTION(dr_cli_tune);
 DR_CLI_ACTION(dr_cli_quarantine_list);

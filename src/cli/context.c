@@ -177,7 +177,7 @@ bool dr_cli_names_operation(const struct dr_cli *c)
 void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id)
 {
     dr_cli_say(c, "no process is working on this %s; start: drover %s %lld",
-               dr_queue_is_shared(c->queue) ? "state" : "data folder", verb, (long long)op_id);
+               dr_queue_is_shared(c->queue) ? "state" : "operation", verb, (long long)op_id);
 }
 
 bool dr_cli_mark_interrupted(const struct dr_cli *c, json_t *answer)

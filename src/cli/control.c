@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "cli/cli_private.h"
 #include "engine/custody/mark.h"
+#include "engine/queue/neighbours.h"
 
 enum { HOLDER_BYTES = 256, UNDO_BYTES = 80 };
 
@@ -20,10 +21,10 @@ static enum dr_code show_after(struct dr_cli *c, int64_t op_id, const char *what
 {
     char holder[HOLDER_BYTES];
     struct dr_op op;
-    const bool is_owned = dr_queue_is_owned(c->queue, holder, sizeof holder);
+    const bool is_owned = dr_queue_is_attended(c->queue, op_id, holder, sizeof holder);
     DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
-    /* A killed process never ends its batch. Taking the data folder over ends its leases. */
-    if (!is_owned && is_halting(&op) && dr_cli_own(c, NULL) == DR_OK) {
+    /* A killed process never ends its batch. Joining the data folder ends its leases. */
+    if (!is_owned && is_halting(&op) && dr_cli_share(c, NULL) == DR_OK) {
         DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
     }
     if (c->is_json) {

@@ -21,6 +21,7 @@
 #include "engine/operation/stored.h"
 #include "engine/queue/history.h"
 #include "engine/queue/legal_holds.h"
+#include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
@@ -196,19 +197,6 @@ void dr_cli_become_graceful(struct dr_cli *c)
     atomic_store(&c->stop->is_graceful, true);
 }
 
-static enum dr_code fail_interrupted(const struct dr_cli *c, int64_t op_id, struct dr_err *err)
-{
-    if (op_id == 0) {
-        return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover work");
-    }
-    struct dr_op op;
-    struct dr_err ignored = {0};
-    bool is_undo =
-        dr_queue_op(c->queue, op_id, &op, &ignored) == DR_OK && op.wish == DR_WISH_ROLLBACK;
-    return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover %s %lld",
-                   is_undo ? "rollback" : "run", (long long)op_id);
-}
-
 /* Whoever rolls one operation back may need the archive of the next one too. */
 static bool may_expire_archives(struct dr_cli *c, int64_t op_id)
 {
@@ -274,7 +262,7 @@ static void log_end(struct dr_cli *c, int64_t op_id, dr_mono_ms begin)
 }
 
 /* Repeating a command after a crash makes a second operation, whose undo covers only the rest.
- * This process has the data folder, so nobody works on the others. */
+ * This process has the table, so nobody works on the others. */
 static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
 {
     DR_AUTO(free) struct dr_op *page = dr_calloc(DR_PAGE, sizeof *page);
@@ -286,8 +274,9 @@ static void warn_of_interrupted(struct dr_cli *c, int64_t op_id)
     }
     for (const struct dr_op *old = page; old < page + count; old++) {
         if (old->started_at != 0 && !dr_op_status_is_resting(old->status) &&
-            old->archive_until != 0 && old->parent_id == 0 && !old->has_children &&
-            strcmp(old->target, op.target) == 0 && strcmp(old->store_url, op.store_url) == 0) {
+            !dr_queue_is_neighbours(c->queue, old->id, NULL) && old->archive_until != 0 &&
+            old->parent_id == 0 && !old->has_children && strcmp(old->target, op.target) == 0 &&
+            strcmp(old->store_url, op.store_url) == 0) {
             dr_cli_warn("operation %lld on %s is interrupted, and has an undo of its own; see "
                         "drover explain %lld",
                         (long long)old->id, old->target, (long long)old->id);
@@ -303,7 +292,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
     dr_mono_ms begin = dr_mono_now();
     c->place = DR_AT_DATA;
     DR_TRY(dr_cli_log(c, op_id != 0 ? DR_LOG_WARN : DR_LOG_INFO, err));
-    enum dr_code rc = dr_cli_open_catalog(c, false, err); /* opened lazily */
+    enum dr_code rc = dr_queue_shares_folder(c->queue) ? DR_OK : dr_cli_open_catalog(c, false, err);
     /* Without a catalog it still runs all other kinds. */
     if (rc == DR_UNSUPPORTED || dr_queue_is_shared(c->queue)) {
         dr_err_clear(err);
@@ -326,7 +315,7 @@ static enum dr_code work(struct dr_cli *c, int64_t op_id, bool is_forever,
         warn_of_interrupted(c, op_id);
     }
     if (rc == DR_STOPPED || (rc == DR_OK && is_forever && atomic_load(&c->stop->is_asked))) {
-        return fail_interrupted(c, op_id, err);
+        return dr_cli_fail_interrupted(c, op_id, err);
     }
     return rc;
 }
@@ -350,8 +339,10 @@ static bool is_asked(void *arg)
 
 static enum dr_code fail_unwatched(int64_t op_id, struct dr_err *err)
 {
-    return dr_fail(err, DR_STOPPED, "stopped watching; the operation continues: drover status %lld",
-                   (long long)op_id);
+    return dr_fail(err, DR_STOPPED,
+                   "stopped watching; the operation continues: drover status %lld; to end it: "
+                   "drover stop %lld",
+                   (long long)op_id, (long long)op_id);
 }
 
 enum dr_code dr_cli_follow_there(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
@@ -395,18 +386,18 @@ enum dr_code dr_cli_follow(struct dr_cli *c, int64_t op_id, bool waits_in_pause,
             break;
         }
         const bool was_owned = is_owned;
-        is_owned = dr_queue_is_owned(c->queue, holder, sizeof holder);
+        is_owned = dr_queue_is_attended(c->queue, op_id, holder, sizeof holder);
         if (was_owned && !is_owned && !waits_in_pause) {
             close_line(&w);
             dr_cli_say_unowned(c, w.op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op_id);
         }
         on_tick(&w);
     } while (!dr_wait_ms(POLL_MS, is_asked, c) &&
-             (!waits_in_pause || dr_queue_is_owned(c->queue, holder, sizeof holder)));
+             (!waits_in_pause || dr_queue_is_attended(c->queue, op_id, holder, sizeof holder)));
     finish_line(&w);
     if (atomic_load(&c->stop->is_asked)) {
         const bool is_idle = !is_owned || dr_show_is_interrupted(c->queue, &w.op);
-        return is_idle ? fail_interrupted(c, op_id, err) : fail_unwatched(op_id, err);
+        return is_idle ? dr_cli_fail_interrupted(c, op_id, err) : fail_unwatched(op_id, err);
     }
     return DR_OK;
 }

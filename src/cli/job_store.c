@@ -5,6 +5,7 @@
 #include "cli/job_private.h"
 #include "cli/served.h"
 #include "engine/operation/stored.h"
+#include "engine/worker/admit.h"
 
 static enum dr_code end_with_nothing_due(struct dr_cli *c, json_t *result, dr_mono_ms begin,
                                          struct dr_err *err)
@@ -67,18 +68,22 @@ enum dr_code dr_cli_say_stored(struct dr_cli *c, int64_t op_id, struct dr_err *e
     return DR_OK;
 }
 
+static enum dr_code store(void *c, const struct dr_prepared *p, int64_t *op_id_out,
+                          struct dr_err *err)
+{
+    return dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err);
+}
+
 static enum dr_code store_approved(struct dr_cli *c, const struct dr_prepared *p, bool will_run,
                                    int64_t *op_id_out, struct dr_err *err)
 {
     DR_TRY(dr_cli_approve(c, p, err));
     DR_TRY(dr_cli_queue(c, false, err));
-    if (will_run) {
-        DR_TRY(dr_cli_own_or_join(c, NULL, err));
+    if (!will_run) {
+        return store(c, p, op_id_out, err);
     }
-    DR_TRY(dr_cli_store_plan(c, p, DR_WISH_RUN, op_id_out, err));
-    if (will_run) {
-        say_stored(c, *op_id_out);
-    }
+    DR_TRY(dr_cli_take_plan(c, &(struct dr_admit_plan){p, store, c}, op_id_out, err));
+    say_stored(c, *op_id_out);
     return DR_OK;
 }
 

@@ -24,6 +24,7 @@ static const struct {
 } files[] = {
     {"DIR/queue.db", "SQLite database of operations, steps and the audit log"},
     {"DIR/owner.lock", "locked by the process that owns the folder, and contains its name"},
+    {"DIR/commands.lock", "shows which of the commands that share the folder are alive"},
     {"DIR/turn.lock", "locked by a check, cleanup or dry run, for which other commands wait"},
     {"DIR/archive/op-N/", "what operation N deleted, a checksummed segment per step"},
     {"DIR/cluster/", "the catalog of drover serve: Raft log, snapshots, collections"},

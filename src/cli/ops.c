@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "cli/cli_private.h"
+#include "engine/queue/neighbours.h"
 
 enum { STEPS_DEFAULT = 100, WHEN_BYTES = 40, LIST_BYTES = 256, HOLDER_BYTES = 256 };
 
@@ -25,7 +26,7 @@ enum dr_code dr_cli_status(struct dr_cli *c, int *exit_out, struct dr_err *err)
     dr_cli_put_text(&out);
     /* After a crash, the last owner's steps still appear to be running. */
     if (!dr_op_status_is_resting(op.status) &&
-        !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+        !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }
     return DR_OK;

@@ -3,7 +3,7 @@
  *
  * Cron starts checks, cleanups and jobs in the same minute. Each takes DIR/turn.lock before it asks
  * for the folder. A short command keeps that lock while it owns the folder, so the others wait for
- * it. A job releases the lock at once, so the others are refused without waiting.
+ * it. A job releases the lock at once, so the others work beside it or are refused.
  *
  * On shared state every process may work, and the folder matters only for its catalog. */
 #include <stdio.h>
@@ -19,7 +19,9 @@
 #include "engine/expiry/expiry.h"
 #include "engine/queue/archives.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/neighbours.h"
 #include "engine/request/paths.h"
+#include "engine/worker/admit.h"
 
 enum { TURN_MS_MAX = 5 * 60 * 1000, TURN_SILENT_MS = 1000, TURN_PAUSE_MS = 20 };
 
@@ -58,15 +60,18 @@ void dr_cli_close_folder(struct dr_cli *c)
     end_turn(c);
 }
 
-enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
+enum tenure { BESIDE_OTHERS, ALONE, ALONE_BRIEFLY };
+
+static enum dr_code enter(struct dr_cli *c, enum tenure tenure, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
     if (c->turn_fd < 0) {
         await_turn(c);
     }
-    enum dr_code rc = dr_queue_is_shared(c->queue) ? dr_queue_lock_folder(c->queue, err)
-                                                   : dr_queue_own(c->queue, err);
-    if (rc != DR_OK || !(c->is_dry_run || c->command->owns_briefly)) {
+    enum dr_code rc = tenure == BESIDE_OTHERS        ? dr_queue_share_folder(c->queue, err)
+                      : dr_queue_is_shared(c->queue) ? dr_queue_lock_folder(c->queue, err)
+                                                     : dr_queue_own(c->queue, err);
+    if (rc != DR_OK || tenure != ALONE_BRIEFLY) {
         end_turn(c);
     }
     if (rc != DR_BUSY) {
@@ -81,28 +86,72 @@ enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
             : "wait for it, queue the job with drover submit, or use another --data DIR");
 }
 
+enum dr_code dr_cli_own_folder(struct dr_cli *c, struct dr_err *err)
+{
+    return enter(c, c->is_dry_run || c->command->owns_briefly ? ALONE_BRIEFLY : ALONE, err);
+}
+
+static bool needs_folder(const struct dr_cli *c)
+{
+    return !dr_queue_is_shared(c->queue) && c->served == NULL;
+}
+
 enum dr_code dr_cli_own(struct dr_cli *c, struct dr_err *err)
 {
     c->place = DR_AT_DATA;
-    return dr_queue_is_shared(c->queue) || c->served != NULL ? DR_OK : dr_cli_own_folder(c, err);
+    return needs_folder(c) ? dr_cli_own_folder(c, err) : DR_OK;
 }
 
-enum dr_code dr_cli_own_or_join(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
+static bool own_briefly(struct dr_cli *c)
 {
-    enum dr_code rc = dr_cli_own(c, err);
-    bool is_awaited = op != NULL && op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
+    return !needs_folder(c) || enter(c, ALONE_BRIEFLY, &(struct dr_err){0}) == DR_OK;
+}
+
+enum dr_code dr_cli_share(struct dr_cli *c, struct dr_err *err)
+{
+    c->place = DR_AT_DATA;
+    return needs_folder(c) && !dr_queue_shares_folder(c->queue) ? enter(c, BESIDE_OTHERS, err)
+                                                                : DR_OK;
+}
+
+enum dr_code dr_cli_take(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
+{
+    c->owner = (struct dr_owner){0};
+    DR_TRY(dr_admit_needs_folder(op) ? dr_cli_own(c, err) : dr_cli_share(c, err));
+    const enum dr_code rc = dr_admit_op(c->queue, op->id, err);
+    if (rc == DR_BUSY && dr_queue_is_neighbours(c->queue, op->id, c->owner.holder)) {
+        c->owner.op_id = op->id;
+    }
+    return rc;
+}
+
+enum dr_code dr_cli_take_or_follow(struct dr_cli *c, const struct dr_op *op, struct dr_err *err)
+{
+    const enum dr_code rc = dr_cli_take(c, op, err);
+    const bool is_awaited = op->id == c->owner.op_id && op->wish == DR_WISH_PAUSE;
     c->is_following = rc == DR_BUSY && (c->owner.is_daemon || is_awaited);
     if (!c->is_following) {
         return rc;
     }
-    if (!is_awaited && op != NULL && dr_url_is_relative(op->store_url)) {
-        return dr_fail(err, DR_BUSY,
-                       "operation %lld names its store by a relative path, which the daemon may "
-                       "read differently; if both use the same directory: drover resume %lld",
-                       (long long)op->id, (long long)op->id);
-    }
     dr_err_clear(err);
     return DR_OK;
+}
+
+enum dr_code dr_cli_take_plan(struct dr_cli *c, const struct dr_admit_plan *plan,
+                              int64_t *op_id_out, struct dr_err *err)
+{
+    enum dr_code rc = dr_admit_kind_needs_folder(plan->prepared->request->kind)
+                          ? dr_cli_own(c, err)
+                          : dr_cli_share(c, err);
+    c->is_following = rc == DR_BUSY && c->owner.is_daemon;
+    DR_TRY(c->is_following ? DR_OK : rc);
+    dr_err_clear(err);
+    rc = dr_admit_plan(c->queue, plan, op_id_out, err);
+    if (rc == DR_BUSY && dr_queue_shares_folder(c->queue)) {
+        const struct dr_err why = *err;
+        return dr_fail(err, rc, "%s; wait for it, or queue the job with drover submit", why.msg);
+    }
+    return rc;
 }
 
 static void record_manifests(struct dr_cli *c)
@@ -117,7 +166,7 @@ void dr_cli_catch_up_records(struct dr_cli *c)
 {
     struct dr_mirror *mirror = NULL;
     struct dr_err ignored = {0};
-    if (c->served == NULL && !dr_queue_is_shared(c->queue) && dr_cli_own(c, &ignored) == DR_OK) {
+    if (needs_folder(c) && own_briefly(c)) {
         const struct dr_mirror_config mirrored = {.queue = c->queue, .log = c->log};
         if (dr_mirror_start(&mirrored, &mirror, &ignored) == DR_OK) {
             dr_mirror_stop(mirror);
@@ -133,7 +182,7 @@ static void run_cleanups(struct dr_cli *c)
     struct dr_err err = {0};
     uint32_t count = 0;
     if (dr_queue_cleanups(c->queue, false, &first, 1, &count, &err) != DR_OK || count == 0 ||
-        dr_cli_own(c, &err) != DR_OK) {
+        !own_briefly(c)) {
         return;
     }
     json_t *done = json_array(), *errors = json_array(); /* `health` reports those */
@@ -156,7 +205,7 @@ void dr_cli_tend_archives(struct dr_cli *c)
     run_cleanups(c);
     int64_t due = 0;
     if (dr_queue_find_manifest_due(c->queue, 1, INT64_MAX, &due, &ignored) == DR_OK && due != 0 &&
-        dr_cli_own(c, &ignored) == DR_OK) {
+        own_briefly(c)) {
         record_manifests(c);
     }
 }

@@ -12,6 +12,7 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/plan.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 
 enum {
@@ -243,7 +244,8 @@ static bool is_work_over(void *arg)
     look(s);
     for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
         const json_t *one = json_array_get(s->progress.active, i);
-        if (dr_json_get_integer(one, "operation") != 0) {
+        const int64_t op_id = dr_json_get_integer(one, "operation");
+        if (op_id != 0 && dr_queue_may_work_on(s->c->queue, op_id)) {
             adopt(s, dr_json_get_integer(one, "run"));
             is_over = false;
         }
@@ -259,30 +261,31 @@ static enum dr_code run_pool(struct session *s, int64_t op_id, struct dr_err *er
     return dr_cli_pool_of_choice(s->c, op_id, &choice, err);
 }
 
-/* DR_BUSY: another process owns the folder. */
+/* DR_BUSY: another process has the folder, the operation or one of its tables. */
 static enum dr_code work_in_folder(struct session *s, int64_t op_id, struct dr_err *err)
 {
-    char holder[DR_NAME_BYTES];
     struct dr_cli *c = s->c;
-    if (!s->has_worked && dr_queue_is_owned(c->queue, holder, sizeof holder)) {
-        dr_queue_owner(c->queue, &c->owner);
-        s->has_seen_daemon = s->has_seen_daemon || c->owner.is_daemon;
+    struct dr_op op;
+    dr_queue_owner(c->queue, &c->owner);
+    s->has_seen_daemon = s->has_seen_daemon || c->owner.is_daemon;
+    if (c->owner.is_daemon || dr_queue_is_neighbours(c->queue, op_id, NULL)) {
         return DR_BUSY;
     }
     if (s->has_seen_daemon) { /* taking over would keep it from restarting */
         return dr_fail(err, DR_REFUSED,
                        "the daemon has ended; it finishes the runs when it is back");
     }
-    if (!s->has_worked) {
-        DR_TRY(dr_cli_own(c, err));
-        s->has_worked = true;
+    DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+    if (dr_op_status_is_resting(op.status) && s->has_worked) {
+        return DR_BUSY;
     }
-    struct dr_op op;
-    if (c->word_count > 0) {
-        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
-        return dr_op_status_is_resting(op.status) ? DR_OK : run_pool(s, op_id, err);
+    DR_TRY(dr_cli_take(c, &op, err));
+    s->has_worked = true;
+    if (c->word_count == 0 || !dr_op_status_is_resting(op.status)) {
+        DR_TRY(run_pool(s, c->word_count > 0 ? op_id : 0, err));
     }
-    return run_pool(s, 0, err);
+    dr_queue_unshare_folder(c->queue);
+    return DR_OK;
 }
 
 /* DR_BUSY: a daemon or another command has it. */
@@ -341,9 +344,31 @@ static enum dr_code work(struct session *s, struct dr_err *err)
         }
         (void)dr_wait_ms(POLL_MS, NULL, NULL);
     }
-    return rc != DR_STOPPED ? rc
-                            : dr_fail(err, rc, "interrupted; go on with: drover policy run %s",
-                                      s->c->word_count > 0 ? s->c->word[0] : "--due");
+    return rc;
+}
+
+/* Call it when the runner has ended, so that nothing new starts during a question. */
+static enum dr_code end_interrupted(struct session *s, struct dr_err *err)
+{
+    struct dr_cli *c = s->c;
+    DR_AUTO(str) struct dr_str stops = {0};
+    for (size_t i = 0; i < json_array_size(s->progress.active); i++) {
+        const json_t *one = json_array_get(s->progress.active, i);
+        const int64_t op_id = dr_json_get_integer(one, "operation");
+        struct dr_op op;
+        if (op_id == 0 || !is_mine(s, dr_json_get_integer(one, "run"))) {
+            continue;
+        }
+        const enum dr_code rc = dr_cli_offer_stop(c, op_id, err);
+        DR_TRY(rc == DR_STOPPED ? dr_queue_op(c->queue, op_id, &op, err) : rc);
+        if (op.wish == DR_WISH_RUN && op.ended_at == 0) {
+            dr_str_addf(&stops, "%s drover stop %lld",
+                        stops.len > 0 ? "," : ". A daemon would go on too; to prevent that:",
+                        (long long)op_id);
+        }
+    }
+    return dr_fail(err, DR_STOPPED, "interrupted; go on with: drover policy run %s%s",
+                   c->word_count > 0 ? c->word[0] : "--due", dr_str_text(&stops));
 }
 
 /* What keeps a policy from running must not end in exit code 0. */
@@ -383,7 +408,7 @@ static void tend(struct session *s)
     }
     dr_cli_tend_archives(c);
     if (json_object_size(json_object_get(c->config.json, "notify")) > 0 &&
-        dr_cli_own(c, NULL) == DR_OK) {
+        dr_cli_share(c, NULL) == DR_OK) {
         dr_notifier_stop(dr_notifier_start(c->queue, c->config.json, c->log));
     }
 }
@@ -411,7 +436,7 @@ static enum dr_code run_set(struct session *s, const struct dr_policy_set *set, 
     DR_TRY(dr_policy_runner_start(&config, &s->runner, err));
     const enum dr_code rc = work(s, err);
     dr_policy_runner_stop(s->runner);
-    DR_TRY(rc);
+    DR_TRY(rc == DR_STOPPED ? end_interrupted(s, err) : rc);
     tend(s);
     c->place = DR_AT_DATA;
     return is_due ? find_held_back(s, set, exit_out, err) : DR_OK;

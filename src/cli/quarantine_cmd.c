@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "cli/erasure_cmd.h"
 #include "engine/address/address.h"
+#include "engine/queue/neighbours.h"
 #include "engine/step/cleanup.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
@@ -81,7 +82,7 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     DR_TRY(c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK);
     DR_TRY(dr_cli_op(c, &op, err));
     DR_TRY(dr_queue_redrive(c->queue, op.id, step_id, c->who, &count, err));
-    if (count > 0 && !dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+    if (count > 0 && !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }
     if (c->is_json) {

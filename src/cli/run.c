@@ -7,6 +7,7 @@
 #include "cli/remote_private.h"
 #include "cli/served.h"
 #include "engine/custody/mark.h"
+#include "engine/queue/neighbours.h"
 #include "engine/request/paths.h"
 #include "engine/secrecy/secrecy.h"
 
@@ -58,7 +59,7 @@ enum dr_code dr_cli_submit(struct dr_cli *c, int *exit_out, struct dr_err *err)
     if (op_id == 0) {
         return DR_OK;
     }
-    if (!dr_queue_is_owned(c->queue, holder, sizeof holder)) {
+    if (!dr_queue_is_attended(c->queue, op_id, holder, sizeof holder)) {
         dr_cli_say_unowned(c, "run", op_id);
     }
     if (c->is_json) {
@@ -102,6 +103,8 @@ static enum dr_code work_on(struct dr_cli *c, int64_t op_id, int *exit_out, stru
         c->is_following ? follow_owner(c, op_id, err) : dr_cli_pool(c, op_id, false, err);
     if (rc == DR_OK) {
         rc = dr_cli_conclude(c, op_id, false, exit_out, err);
+    } else if (rc == DR_STOPPED) {
+        rc = dr_cli_offer_stop(c, op_id, err);
     }
     return dr_cli_report_op(c, op_id, rc, *exit_out, err);
 }
@@ -125,7 +128,9 @@ enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *name, int
         return DR_OK;
     }
     if (!c->is_following) { /* a repeat, or a job that the daemon planned, has not asked yet */
-        DR_TRY(dr_cli_own_or_join(c, NULL, err));
+        struct dr_op op;
+        DR_TRY(dr_queue_op(c->queue, op_id, &op, err));
+        DR_TRY(dr_cli_take_or_follow(c, &op, err));
     }
     return work_on(c, op_id, exit_out, err);
 }
@@ -162,7 +167,13 @@ static enum dr_code run_op(struct dr_cli *c, int *exit_out, struct dr_err *err)
         DR_TRY(dr_secrecy_check(c->queue, &op, err));
     }
     DR_TRY(dr_cli_approve_op(c, &op, err));
-    DR_TRY(dr_cli_own_or_join(c, &op, err));
+    DR_TRY(dr_cli_take_or_follow(c, &op, err));
+    if (c->is_following && c->owner.is_daemon && dr_url_is_relative(op.store_url)) {
+        return dr_fail(err, DR_BUSY,
+                       "operation %lld names its store by a relative path, which the daemon may "
+                       "read differently; if both use the same directory: drover resume %lld",
+                       (long long)op.id, (long long)op.id);
+    }
     dr_custody_compare_mark(c->queue, true);
     /* Its state may have changed during the prompt. */
     DR_TRY(dr_queue_op(c->queue, op.id, &op, err));

@@ -24,6 +24,7 @@ static void on_signal(int number)
     if (!atomic_load(&stop.is_graceful)) {
         _exit(EXIT_INTERRUPTED);
     }
+    atomic_store(&stop.is_by_keyboard, number == SIGINT);
     atomic_store(&stop.is_asked, true);
 }
 

@@ -12,6 +12,7 @@
 #include "engine/operation/logins.h"
 #include "engine/operation/steer.h"
 #include "engine/privacy/erasure/erasure.h"
+#include "engine/queue/neighbours.h"
 
 static const int64_t jump_ms_min = 60LL * 60 * 1000;
 static const dr_mono_ms distrust_ms = DR_DAY_MS;
@@ -115,7 +116,7 @@ static bool is_chosen(const struct sweep *s, const struct dr_op *op)
     const bool needs_person = x->now - op->archive_until > DR_CUSTODY_OVERDUE_MS_MAX ||
                               (op->is_atomic && op->status == DR_O_STOPPED);
     return dr_custody_is_due(op, x->now) && op->id != x->spared_op &&
-           !(x->is_automatic && needs_person);
+           !(x->is_automatic && (needs_person || dr_queue_is_neighbours(s->queue, op->id, NULL)));
 }
 
 /* A queue from a backup may have an expiry that was put off since. */
@@ -132,7 +133,7 @@ static bool has_spent_key(const struct sweep *s, const struct dr_op *op)
         op->origin.archive_url[0] != '\0' ||
         (dr_uid_is_encrypted(op->uid) && dr_archive_objects_find(&s->folders, op->id) != NULL);
     return has_remains && op->archive_until == 0 && !op->is_archive_expired &&
-           op->status == DR_O_DONE;
+           op->status == DR_O_DONE && !dr_queue_is_neighbours(s->queue, op->id, NULL);
 }
 
 static enum dr_code remove_key_and_folder(struct dr_queue *q, const struct dr_op *op,
@@ -238,6 +239,13 @@ static enum dr_code log_expiry(void *arg, const struct dr_op *op, uint64_t bytes
     return DR_OK;
 }
 
+/* A rollback reads the archives of later operations, and the next rollback may follow it. */
+static enum dr_code refuse_beside_rollback(void *q, const struct dr_op *op, struct dr_err *err)
+{
+    return op->wish == DR_WISH_ROLLBACK && dr_queue_is_neighbours(q, op->id, NULL) ? DR_BUSY
+                                                                                   : DR_OK;
+}
+
 void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_log *log)
 {
     struct dr_err err = {0};
@@ -247,7 +255,18 @@ void dr_custody_expire_on_time(struct dr_queue *q, int64_t spared_op, struct dr_
                                      .spared_op = spared_op,
                                      .tell = log_expiry,
                                      .arg = log};
+    const bool takes_turns = dr_queue_shares_folder(q);
+    if (!dr_queue_is_shared(q) &&
+        dr_each_unsettled_op(q, refuse_beside_rollback, q, &err) == DR_BUSY) {
+        return;
+    }
+    if (takes_turns && dr_queue_begin_duty(q, DR_DUTY_EXPIRE, false) == 0) {
+        return;
+    }
     if (dr_custody_expire_due(q, &expiry, &err) != DR_OK) {
         dr_log_err(log, DR_LOG_WARN, "expired archives could not be removed", &err);
+    }
+    if (takes_turns) {
+        dr_queue_end_duty(q, DR_DUTY_EXPIRE);
     }
 }

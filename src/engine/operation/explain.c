@@ -13,6 +13,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/neighbours.h"
 
 enum {
     NOW_SHOWN = 8,
@@ -155,10 +156,10 @@ static void tell_worker(struct telling *t)
     bool is_resting = dr_op_status_is_resting(t->op->status);
     if (dr_queue_is_shared(t->q)) {
         tell_daemon(t, is_resting);
-    } else if (dr_queue_is_owned(t->q, holder, sizeof holder)) {
+    } else if (dr_queue_is_attended(t->q, t->op->id, holder, sizeof holder)) {
         dr_str_addf(t->out, "The data folder is in use by %s.\n", holder);
     } else if (!is_resting) {
-        dr_str_addf(t->out, "No process is working on this data folder; start: drover %s %lld\n",
+        dr_str_addf(t->out, "No process is working on it; start: drover %s %lld\n",
                     t->op->wish == DR_WISH_ROLLBACK ? "rollback" : "run", (long long)t->op->id);
     }
 }
@@ -360,8 +361,8 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
     return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b}", "operation", (json_int_t)op->id,
                      "status", dr_op_status_name(op->status), "waiting",
                      dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",
-                     (int)dr_queue_is_owned(q, holder, sizeof holder), "can_undo", (int)can_undo,
-                     "interrupted", (int)dr_show_is_interrupted(q, op));
+                     (int)dr_queue_is_attended(q, op->id, holder, sizeof holder), "can_undo",
+                     (int)can_undo, "interrupted", (int)dr_show_is_interrupted(q, op));
 }
 
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,

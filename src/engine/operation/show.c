@@ -15,6 +15,7 @@
 #include "engine/operation/steer.h"
 #include "engine/plan/nouns.h"
 #include "engine/queue/history.h"
+#include "engine/queue/neighbours.h"
 #include "obs/log.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
@@ -120,7 +121,7 @@ bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op)
     }
     dr_queue_owner(q, &owner);
     return owner.op_id != 0 ? owner.op_id != op->id && owner.op_id != op->parent_id
-                            : !dr_queue_is_owned(q, owner.holder, sizeof owner.holder);
+                            : !dr_queue_is_attended(q, op->id, owner.holder, sizeof owner.holder);
 }
 
 const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)

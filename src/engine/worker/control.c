@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/queue/neighbours.h"
 #include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 
@@ -357,7 +358,8 @@ static void load_new(struct dr_control *c)
         (void)pthread_mutex_lock(&c->mutex);
         bool is_known = find_op(c, op[i].id) != NULL;
         (void)pthread_mutex_unlock(&c->mutex);
-        if (!is_known && !dr_op_status_is_final(op[i].status) && op[i].status != DR_O_PLANNED) {
+        if (!is_known && !dr_op_status_is_final(op[i].status) && op[i].status != DR_O_PLANNED &&
+            dr_queue_may_work_on(c->queue, op[i].id)) {
             rc = dr_control_load(c, op[i].id, &err);
         }
     }
@@ -378,7 +380,8 @@ static void refresh_op(struct dr_control *c, int64_t op_id)
     struct dr_err err;
     struct dr_waiting waiting = {0};
     bool must_tell = !c->is_shared; /* a write to shared state takes every daemon's lock */
-    enum dr_code rc = dr_control_load(c, op_id, &err);
+    enum dr_code rc =
+        dr_queue_may_work_on(c->queue, op_id) ? dr_control_load(c, op_id, &err) : DR_NOT_FOUND;
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
     if (o != NULL && rc == DR_OK) {

@@ -11,7 +11,10 @@
 #include "engine/custody/custody.h"
 #include "engine/expiry/expiry.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/steer.h"
+#include "engine/queue/neighbours.h"
 #include "engine/step/cleanup.h"
+#include "engine/worker/admit.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 
@@ -29,6 +32,7 @@ enum {
     DISK_EVERY_MS = 1000,
     BEAT_EVERY_MS = 2000,
     QUIET_REFRESH_MS = 1000,
+    OWN_COMMAND_FIRST_MS = 1000,
 };
 
 bool dr_pool_is_over(void *arg)
@@ -252,6 +256,31 @@ static void finish_shared(struct pool *p)
     }
 }
 
+static bool is_wanted(void *arg, int64_t op_id)
+{
+    const struct dr_pool_config *c = ((const struct pool *)arg)->config;
+    return op_id == c->until_op || (c->choice != NULL && c->choice->has(c->choice->arg, op_id));
+}
+
+/* Beside other commands, a pool owns an ended operation only while it finishes up after it. A queue
+ * that fails is noticed by the sweep. */
+static void take_chores(struct pool *p)
+{
+    if (dr_queue_shares_folder(p->config->queue)) {
+        const enum dr_code ignored = dr_queue_take_chores(p->config->queue, &(struct dr_err){0});
+        (void)ignored;
+    }
+}
+
+static void give_up_chores(struct pool *p)
+{
+    if (dr_queue_shares_folder(p->config->queue)) {
+        const enum dr_code ignored =
+            dr_queue_give_up(p->config->queue, is_wanted, p, &(struct dr_err){0});
+        (void)ignored;
+    }
+}
+
 /* A clean-up can wait long for its server. In the keeper, that would let every lease expire. */
 static void *cleaner_main(void *arg)
 {
@@ -275,8 +304,10 @@ static void *cleaner_main(void *arg)
             finish_shared(p);
             dr_member_recover(p);
         } else {
+            take_chores(p);
             can_record = can_record && record_manifests(p);
             (void)run_cleanups(p);
+            give_up_chores(p);
         }
     }
     return NULL;
@@ -313,11 +344,28 @@ static enum dr_code is_end_reached(struct pool *p, bool *out, struct dr_err *err
     return DR_OK;
 }
 
+/* A chosen operation may have a command of its own, which gets the time to take it. */
+static enum dr_code take_if_chosen(void *arg, const struct dr_op *op, struct dr_err *err)
+{
+    const struct dr_pool_config *c = ((const struct pool *)arg)->config;
+    if (dr_op_status_is_resting(op->status) || !is_wanted(arg, op->id) ||
+        dr_admit_needs_folder(op) ||
+        (c->until_op != 0 && dr_queue_now(c->queue) - op->wanted_since < OWN_COMMAND_FIRST_MS) ||
+        dr_queue_is_neighbours(c->queue, op->id, NULL)) {
+        return DR_OK;
+    }
+    const enum dr_code rc = dr_admit_op(c->queue, op->id, err);
+    return rc == DR_BUSY ? DR_OK : rc;
+}
+
 static void wait_for_end(struct pool *p)
 {
     struct dr_err err = {0};
     while (!dr_pool_is_over(p)) {
         bool is_end = false;
+        if (p->config->choice != NULL && dr_queue_shares_folder(p->config->queue)) {
+            dr_pool_note(p, dr_each_unsettled_op(p->config->queue, take_if_chosen, p, &err), &err);
+        }
         enum dr_code rc = is_end_reached(p, &is_end, &err);
         if (!p->config->is_forever || !p->control->is_shared) { /* or nothing was asked */
             dr_pool_note(p, rc, &err);
@@ -412,9 +460,11 @@ static enum dr_code flush(struct pool *p, enum dr_code rc, struct dr_err *err)
 static enum dr_code run_alone(struct pool *p, struct dr_err *err)
 {
     const enum dr_code rc = flush(p, run_threads(p, err), err);
+    take_chores(p);
     (void)record_manifests(p);
     while (rc == DR_OK && run_cleanups(p)) {
     }
+    give_up_chores(p);
     return rc;
 }
 

@@ -8,6 +8,7 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
 
 enum { ACTIVE_MAX = 64 };
@@ -279,14 +280,16 @@ static enum dr_code lease_from_lane(struct dr_queue *q, struct lease_work *w, st
 {
     static const char running[] =
         "SELECT count(*) FROM steps s JOIN operations o ON o.id=s.op_id WHERE " QUEUE_HELD
-        " AND status={leased} AND node=? AND store_url=?";
+        " AND status={leased} AND node=? AND store_url=? AND ? IN (0, owner)";
     int64_t held = 0;
     int64_t limit = op->per_node > 0 ? op->per_node : (int64_t)w->rules->per_node_default;
     const struct dr_lease_rules *r = w->rules;
     if (r->may_start != NULL && !r->may_start(r->may_start_arg, op->id, op->store_url, node)) {
         return DR_OK;
     }
-    DR_TRY(dr_q_int(&q->w, &held, 0, err, running, "ss", node, op->store_url));
+    /* A neighbour's step would not make way, so each command has the limit to itself. */
+    const int64_t owner = dr_queue_shares_folder(q) ? q->owner : 0;
+    DR_TRY(dr_q_int(&q->w, &held, 0, err, running, "ssi", node, op->store_url, owner));
     if (w->rival != NULL) {
         return count_rival(q, w, op, node, held < limit, err);
     }

@@ -6,6 +6,7 @@
  *   pid 12 on db1, daemon
  *   pid 12 on db1, daemon at http://127.0.0.1:8350
  *
+ * Of commands that share the folder, the file names the one that began last.
  * This is a stored format, which other versions of drover and scripts read. Do not reword it. */
 #include <stdio.h>
 #include <string.h>
@@ -16,18 +17,20 @@
 #include "base/words.h"
 #include "engine/queue/daemons.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/neighbours.h"
 
 #define OPERATION ", operation "
 #define DAEMON ", daemon"
 #define DAEMON_AT DAEMON " at "
 
 /* The leases of earlier owners: their processes are gone, what they did last is not known. */
-static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+enum dr_code dr_q_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     static const char find[] = "SELECT op_id FROM steps WHERE " QUEUE_HELD " AND status={leased}";
     static const char forget_owners[] =
         "DROP TRIGGER IF EXISTS convert_causes;" /* see sql/convert_sentences.sql */
         "UPDATE operations SET waiting='', waiting_cause='' WHERE waiting<>'';"
+        "UPDATE operations SET owner=0 WHERE owner<>0;"
         "UPDATE heartbeats SET has_ended=1 WHERE has_ended=0";
     DR_TRY(dr_q_script(&q->w, forget_owners, err));
     for (;;) {
@@ -40,29 +43,37 @@ static enum dr_code run_take_over(struct dr_queue *q, struct queue_job *job, str
     }
 }
 
+enum dr_code dr_q_fail_in_use(const struct dr_queue *q, struct dr_err *err)
+{
+    struct dr_owner owner;
+    dr_queue_owner(q, &owner);
+    return dr_fail(err, DR_BUSY,
+                   "%s: in use by another drover (%s); control it with status, "
+                   "pause or stop, or choose another folder",
+                   q->dir, owner.holder[0] != '\0' ? owner.holder : "unknown");
+}
+
 enum dr_code dr_queue_lock_folder(struct dr_queue *q, struct dr_err *err)
 {
     char host[DR_NAME_BYTES / 2];
     char content[256];
-    char holder[256] = "";
     if (q->owner_fd >= 0) {
         return DR_OK;
+    }
+    dr_queue_unshare_folder(q);
+    if (dr_q_find_command(q, 0, NULL, 0)) {
+        return dr_q_fail_in_use(q, err);
     }
     dr_q_host_name(host);
     (void)snprintf(content, sizeof content, "pid %ld on %s", (long)getpid(), host);
     if (dr_queue_is_shared(q)) {
         DR_TRY(dr_dir_make(q->dir, err));
     }
-    const enum dr_code rc =
-        dr_file_lock(q->lock_path, content, &q->owner_fd, holder, sizeof holder, err);
+    const enum dr_code rc = dr_file_lock(q->lock_path, content, &q->owner_fd, NULL, 0, err);
     if (rc != DR_OK) {
         q->owner_fd = -1;
     }
-    return rc != DR_BUSY ? rc
-                         : dr_fail(err, DR_BUSY,
-                                   "%s: in use by another drover (%s); control it with status, "
-                                   "pause or stop, or choose another folder",
-                                   q->dir, holder[0] != '\0' ? holder : "unknown");
+    return rc != DR_BUSY ? rc : dr_q_fail_in_use(q, err);
 }
 
 enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
@@ -71,7 +82,7 @@ enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err)
         return DR_OK;
     }
     DR_TRY(dr_queue_lock_folder(q, err));
-    enum dr_code rc = dr_q_commit(q, run_take_over, NULL, err);
+    enum dr_code rc = dr_q_commit(q, dr_q_take_over, NULL, err);
     if (rc != DR_OK) {
         (void)close(q->owner_fd);
         q->owner_fd = -1;
@@ -85,7 +96,8 @@ static bool is_folder_locked(const struct dr_queue *q, char *holder, size_t hold
         dr_copy_text(holder, holder_bytes, "this process");
         return true;
     }
-    return dr_file_is_locked(q->lock_path, holder, holder_bytes);
+    return dr_file_is_locked(q->lock_path, holder, holder_bytes) ||
+           dr_q_find_command(q, 0, holder, holder_bytes);
 }
 
 bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes)
@@ -96,8 +108,12 @@ bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_byt
 
 void dr_queue_announce_op(struct dr_queue *q, int64_t op_id)
 {
+    char self[DR_NAME_BYTES];
     if (q->owner_fd >= 0) {
         (void)dprintf(q->owner_fd, OPERATION "%lld", (long long)op_id);
+    } else if (q->share_fd >= 0 && dr_q_find_command(q, q->owner, self, sizeof self) &&
+               ftruncate(q->share_fd, 0) == 0 && lseek(q->share_fd, 0, SEEK_SET) == 0) {
+        (void)dprintf(q->share_fd, "%s" OPERATION "%lld", self, (long long)op_id);
     }
 }
 

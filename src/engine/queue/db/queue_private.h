@@ -61,12 +61,14 @@ struct dr_queue {
     char *db_path; /* shared: host and database, for messages */
     char *lock_path;
     bool may_be_closed, is_closed; /* by a migration */
-    /* It works on the operations of this owner: 0 in a data folder; shared: -1 until it has joined.
+    /* It works on the operations of this owner: 0 unless it shares its data folder; shared state:
+     * -1 until it has joined.
      */
     _Atomic int64_t owner;
     struct queue_member member;
     struct dr_legal_watch legal;
-    int owner_fd; /* -1: not the owner */
+    int owner_fd;              /* -1: not the owner */
+    int share_fd, commands_fd; /* -1: it does not share the folder */
     struct queue_conn w;
     struct queue_conn r;
     pthread_mutex_t r_mutex; /* recursive */
@@ -147,6 +149,11 @@ DR_MUST enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *o
                                        struct dr_err *err);
 DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
                                 struct dr_err *err);
+/* owner.c: a job that forgets all earlier owners; DR_BUSY with the name of the present one. */
+DR_MUST enum dr_code dr_q_take_over(struct dr_queue *q, struct queue_job *job, struct dr_err *err);
+DR_MUST enum dr_code dr_q_fail_in_use(const struct dr_queue *q, struct dr_err *err);
+/* neighbours.c: whether the command with this number (0: any) is alive. `holder` may be NULL. */
+bool dr_q_find_command(const struct dr_queue *q, int64_t number, char *holder, size_t holder_bytes);
 /* schema.c: the script that turns `version` into the next. */
 const char *dr_q_migration(int64_t version);
 /* DR_BUSY. `who` names the processes that work with the older version. */

@@ -107,7 +107,7 @@ enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct dr_clea
     static const char sql[] =
         "SELECT c.id, c.op_id, c.step_id, c.node, c.store_url, c.command, c.is_done, c.tries,"
         " c.last_error FROM cleanups c JOIN operations o ON o.id=c.op_id WHERE c.is_done=0 AND"
-        " (?1=0 OR o.ended_at>0) AND (?3<0 OR o.owner=?3) ORDER BY c.tries, c.id LIMIT ?2";
+        " (?1=0 OR o.ended_at>0) AND (?3<=0 OR o.owner=?3) ORDER BY c.tries, c.id LIMIT ?2";
     return dr_q_page(&q->r, (struct queue_page){fill_cleanup, c, sizeof *c, max, count_out}, err,
                      sql, "iii", (int64_t)only_due, (int64_t)max, q->owner);
 }

@@ -18,6 +18,7 @@
 #include "base/text.h"
 #include "engine/queue/db/queue_private.h"
 #include "engine/queue/migrate.h"
+#include "engine/queue/neighbours.h"
 #include "engine/queue/shared.h"
 
 enum opening { MAY_CREATE, MUST_EXIST, MAY_BE_CLOSED };
@@ -78,7 +79,7 @@ static enum dr_code open_queue(const char *url, const char *data_dir, enum openi
     pthread_mutexattr_t recursive;
     *out = NULL;
     struct dr_queue *q = dr_calloc(1, sizeof *q);
-    q->owner_fd = -1;
+    q->owner_fd = q->share_fd = q->commands_fd = -1;
     q->may_be_closed = opening == MAY_BE_CLOSED;
     q->owner = url == NULL ? 0 : -1;
     q->w = (struct queue_conn){.dialect = dialect, .queue = q};
@@ -126,6 +127,7 @@ void dr_queue_close(struct dr_queue *q)
     dr_q_stop(q);
     dr_q_conn_close(&q->r);
     dr_q_conn_close(&q->w);
+    dr_queue_unshare_folder(q);
     if (q->owner_fd >= 0) {
         (void)close(q->owner_fd);
     }

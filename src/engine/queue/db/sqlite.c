@@ -90,7 +90,7 @@ static enum dr_code create_schema(struct dr_queue *q, struct dr_err *err)
 static enum dr_code run_migrations(struct dr_queue *q, int64_t from, struct dr_err *err)
 {
     char owner[DR_REASON_BYTES] = "";
-    if (from > 0 && from < DROVER_FORMAT && dr_file_is_locked(q->lock_path, owner, sizeof owner)) {
+    if (from > 0 && from < DROVER_FORMAT && dr_queue_is_owned(q, owner, sizeof owner)) {
         return dr_q_refuse_upgrade(q, owner, err);
     }
     DR_TRY(from == 0 ? create_schema(q, err) : DR_OK);
