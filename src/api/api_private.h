@@ -133,6 +133,7 @@ struct dr_call {
     /* the answer */
     unsigned status;
     json_t *reply;
+    json_t *refusals;         /* for the error of a refused job, or NULL */
     const char *content_type; /* of `text` or `stream`; NULL: `reply` is sent */
     struct dr_str text;
     struct MHD_Response *stream;

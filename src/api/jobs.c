@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "care/access/access.h"
 #include "engine/job/job.h"
+#include "engine/job/refusals.h"
 #include "engine/job/sample.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
@@ -148,6 +149,11 @@ static enum dr_code plan_in_turn(struct dr_call *c, struct dr_prepared *p, struc
     DR_TRY(dr_api_begin_plan(c->api, err));
     enum dr_code rc =
         dr_job_plan(&c->api->serve->config->rules, c->api->serve->context, p, &c->place, err);
+    if (rc != DR_OK) {
+        c->refusals =
+            dr_refusals_collect(&c->api->serve->config->rules, c->api->serve->context, p, err);
+        dr_refusals_append(c->refusals, err);
+    }
     dr_api_end_plan(c->api);
     return rc;
 }

@@ -147,6 +147,9 @@ void dr_call_fail(struct dr_call *c, unsigned status, const char *code, const ch
     if (error != NULL && field[0] != '\0') {
         (void)json_object_set_new(error, "field", json_string(field));
     }
+    if (c->refusals != NULL) {
+        (void)json_object_set(error, "refusals", c->refusals);
+    }
     json_decref(c->reply);
     c->reply = error == NULL ? NULL : json_pack("{s:o}", "error", error);
     c->status = status;

@@ -429,6 +429,7 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **ca
            how == MHD_REQUEST_TERMINATED_COMPLETED_OK ? "sent" : "cut");
     json_decref(c->json);
     json_decref(c->reply);
+    json_decref(c->refusals);
     dr_str_fini(&c->body);
     dr_str_fini(&c->text);
     (void)atomic_fetch_sub(&c->api->large_bytes, c->large_bytes);

@@ -7,16 +7,17 @@
 #include <unistd.h>
 
 #include "base/discreet.h"
-#include "base/words.h"
 #include "cli/policy_cmd.h"
 #include "cli/remote_private.h"
-#include "cli/reword.h"
 #include "cli/served.h"
 
 static enum dr_code run_command(struct dr_cli *c, int argc, const char *const *argv,
                                 struct dr_args *args, int *exit_out, struct dr_err *err)
 {
     DR_TRY(dr_cli_read_command(c, argc, argv, dr_global_options(), args, err));
+    if (c->command->kind != NULL || strstr(c->command->args, "JOB") != NULL) {
+        dr_cli_note_line(c, argc, argv);
+    }
     if (!dr_args_has(args, "help")) {
         DR_TRY(dr_cli_choose_server(c, err));
     }
@@ -57,35 +58,6 @@ static bool is_json_asked(int argc, const char *const *argv)
     return false;
 }
 
-/* One line in the form of the HTTP API's errors. Standard output stays reserved for results. */
-static void print_error_json(enum dr_code code, const char *message)
-{
-    DR_AUTO(json)
-    json_t *line = json_pack("{s:{s:s, s:o}}", "error", "code", dr_code_name(code), "message",
-                             dr_show_text_json(message));
-    if (line != NULL && json_dumpf(line, stderr, JSON_PRESERVE_ORDER) == 0) {
-        (void)fputc('\n', stderr);
-    }
-}
-
-static void print_error(const struct dr_cli *c, enum dr_code code, const char *message,
-                        bool is_json)
-{
-    char text[DR_ERR_BYTES];
-    if (!dr_cli_has_kind_config(c)) {
-        message = dr_cli_reword(c->command, message, text, sizeof text);
-    }
-    (void)fflush(stdout);
-    DR_AUTO(free)
-    char *line = dr_asprintf(
-        "drover: %s\n",
-        message + (code == DR_USAGE && dr_starts_with(message, "drover ") ? strlen("drover ") : 0));
-    dr_cli_write(line, stderr);
-    if (is_json) {
-        print_error_json(code, message);
-    }
-}
-
 int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_serve_fn *serve)
 {
     struct dr_err err = {0};
@@ -112,8 +84,8 @@ int dr_cli_main(int argc, const char *const *argv, struct dr_cli_stop *stop, dr_
     if (rc != DR_OK) {
         (void)dr_discreet_reveal(c.command != NULL && dr_command_is(c.command, "serve") ? NULL
                                                                                         : &err);
-        print_error(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
-                    is_json_asked(argc, argv));
+        dr_cli_print_failure(&c, rc, err.msg[0] != '\0' ? err.msg : dr_code_text(rc),
+                             is_json_asked(argc, argv));
     }
     if (dr_policy_has_stragglers()) {
         _exit((int)flush_output((enum dr_exit)exit_code));

@@ -52,6 +52,9 @@ struct dr_cli {
     enum dr_error_source place; /* what the current call is accessing */
     struct dr_config config;
     struct dr_yaml *job_file;    /* for the line of a mistake; NULL unless a job file was read */
+    struct dr_str line;          /* the command line for a shell, without passwords */
+    size_t options_upto;         /* where in that line options can be added */
+    json_t *refusals;            /* of engine/job/refusals.h, or NULL */
     enum dr_log_level log_level; /* the configuration's or the command line's */
     bool is_log_level_given;
     struct dr_log *log; /* NULL until dr_cli_log */
@@ -77,6 +80,12 @@ struct dr_cli {
 DR_MUST enum dr_code dr_cli_read_command(struct dr_cli *c, int argc, const char *const *argv,
                                          const struct dr_option *global, struct dr_args *args,
                                          struct dr_err *err);
+
+/* --- failure.c --- */
+/* Sets c->line. Call it before the URLs in argv are overwritten. */
+void dr_cli_note_line(struct dr_cli *c, int argc, const char *const *argv);
+void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const char *message,
+                          bool is_json);
 
 /* --- shorthand.c --- */
 /* Rewrites *a, which is c->args. Afterwards, dr_cli_find_last asks the queue or the daemon. */

@@ -6,24 +6,12 @@
 #include <string.h>
 
 #include "base/secret.h"
+#include "base/shell.h"
 #include "base/words.h"
 #include "cli/cli_private.h"
 
 static struct dr_str options; /* lives as long as the process */
 static bool has_hints_in_output;
-
-static void add_for_shell(const char *text, struct dr_str *out)
-{
-    bool is_plain = *text != '\0';
-    for (const char *at = text; *at != '\0'; at++) {
-        is_plain &= isalnum((unsigned char)*at) != 0 || strchr("/._-:@+=,", *at) != NULL;
-    }
-    dr_str_add(out, is_plain ? "" : "'");
-    for (; *text != '\0'; text++) {
-        dr_str_addf(out, "%c%s", *text, *text == '\'' ? "\\''" : "");
-    }
-    dr_str_add(out, is_plain ? "" : "'");
-}
 
 void dr_cli_aim_hints(const struct dr_cli *c)
 {
@@ -41,7 +29,7 @@ void dr_cli_aim_hints(const struct dr_cli *c)
         if (text != NULL) {
             dr_str_addf(&options, " --%s ", names[i]);
             const bool is_url = dr_is_listed(names[i], "state server archive");
-            add_for_shell(is_url ? dr_secret_hide_url(text, url, sizeof url) : text, &options);
+            dr_shell_add_word(&options, is_url ? dr_secret_hide_url(text, url, sizeof url) : text);
         }
     }
     has_hints_in_output =

@@ -6,10 +6,22 @@
 #include "cli/job_private.h"
 #include "cli/look_cmd.h"
 #include "cli/served.h"
+#include "engine/job/refusals.h"
 #include "engine/job/sample.h"
 #include "engine/secrecy/secrecy.h"
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
+
+/* A client gets only the message. */
+static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_err *err)
+{
+    DR_AUTO(json) json_t *refusals = dr_refusals_collect(&c->config.rules, &c->context, p, err);
+    if (c->served != NULL) {
+        dr_refusals_append(refusals, err);
+    } else if (c->refusals == NULL) {
+        c->refusals = json_incref(refusals);
+    }
+}
 
 enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
                             struct dr_prepared *out, struct dr_err *err)
@@ -33,7 +45,15 @@ enum dr_code dr_cli_prepare(struct dr_cli *c, json_t *job, const char *name,
     const enum dr_code ignored = dr_cli_queue(c, true, NULL);
     (void)ignored;
     out->request->is_dry_run = is_dry_run;
-    DR_TRY(dr_job_plan(&c->config.rules, &c->context, out, &c->place, err));
+    const enum dr_code rc = dr_job_plan(&c->config.rules, &c->context, out, &c->place, err);
+    if (rc != DR_OK) {
+        collect_refusals(c, out, err);
+        return rc;
+    }
+    if (!c->is_quiet) {
+        dr_refusals_foresee(&c->config.rules, &c->context, out);
+    }
+    dr_cli_reword_warnings(c, out->request);
     dr_cli_log_plan(c, out->plan);
     return DR_OK;
 }

@@ -7,6 +7,8 @@
 /* --- job_read.c --- */
 DR_MUST enum dr_code dr_cli_fill_job(const struct dr_cli *c, json_t *values, json_t *job,
                                      struct dr_err *err);
+/* Names options in place of the keys of a job. */
+void dr_cli_reword_warnings(const struct dr_cli *c, struct dr_request *r);
 /* A kind whose jobs name no store finds its nodes in the data folder's catalog. */
 bool dr_cli_needs_catalog(const json_t *job);
 /* Read a job file, "-" is standard input. */

@@ -10,7 +10,7 @@
 #include "engine/draft.h"
 #include "engine/schema/schema.h"
 
-enum { WARNING_BYTES = 1024 };
+enum { WARNING_BYTES = 4096 };
 
 static enum dr_code read_option(const struct dr_args *a, const struct dr_given *given,
                                 json_t *values, struct dr_err *err)
@@ -80,20 +80,24 @@ enum dr_code dr_cli_load_job(struct dr_cli *c, const char *path, json_t **out, s
     return DR_OK;
 }
 
+void dr_cli_reword_warnings(const struct dr_cli *c, struct dr_request *r)
+{
+    char text[WARNING_BYTES];
+    for (struct dr_warning *w = dr_warnings_first(r->warnings); w != NULL; w = w->next) {
+        w->text = dr_arena_strdup(r->arena, dr_cli_reword(c->command, w->text, text, sizeof text));
+    }
+}
+
 enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
                               struct dr_prepared *out, struct dr_err *err)
 {
-    char text[WARNING_BYTES];
     c->place = DR_AT_NOTHING;
     enum dr_code rc = dr_job_parse(&c->config.rules, json_incref(job), name, out, err);
     if (rc == DR_INPUT) {
         dr_yaml_locate(c->job_file, NULL, name, err);
     }
     DR_TRY(rc);
-    struct dr_request *r = out->request;
-    for (struct dr_warning *w = dr_warnings_first(r->warnings); w != NULL; w = w->next) {
-        w->text = dr_arena_strdup(r->arena, dr_cli_reword(c->command, w->text, text, sizeof text));
-    }
-    dr_cli_add_unit_warnings(c, r, err);
+    dr_cli_reword_warnings(c, out->request);
+    dr_cli_add_unit_warnings(c, out->request, err);
     return DR_OK;
 }

@@ -35,6 +35,11 @@ static const struct dr_option *option_of(const struct dr_command *command, const
     return named != NULL ? named : setter;
 }
 
+const struct dr_option *dr_cli_option_of_key(const struct dr_command *command, const char *key)
+{
+    return option_of(command, key, strlen(key));
+}
+
 /* Of "key", or of "key.part" if an option sets that part. */
 static size_t key_length(const struct dr_command *command, const char *at)
 {

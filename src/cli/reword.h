@@ -15,6 +15,8 @@
 
 #include "cli/commands.h"
 
+/* The option that sets a key, or NULL. */
+const struct dr_option *dr_cli_option_of_key(const struct dr_command *command, const char *key);
 /* Returns buf. Keys stay as they are when the command reads a job file or has no such option. */
 char *dr_cli_reword(const struct dr_command *command, const char *text, char *buf,
                     size_t buf_bytes);

@@ -199,6 +199,8 @@ enum dr_code dr_cli_init(struct dr_cli *c, struct dr_err *err)
 
 void dr_cli_fini(struct dr_cli *c)
 {
+    json_decref(c->refusals);
+    dr_str_fini(&c->line);
     dr_cli_close_folder(c);
     dr_log_destroy(c->log);
     c->log = NULL;

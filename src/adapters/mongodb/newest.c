@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
+#include "data/consent.h"
 #include "data/warning.h"
 
 enum { PARENTS_KEPT = 4096, BLOCK_BYTES = 4096 };
@@ -73,10 +74,11 @@ static enum dr_code guard(struct mongodb_scope *c, struct dr_err *err)
     }
     return is_indexed
                ? DR_OK
-               : dr_fail(err, DR_REFUSED,
-                         "%s: no index begins with %s, so the collection would be read again for "
-                         "every parent; create an index, or set \"allow_scan\": true",
-                         coll->ns, rule->per_count > 0 ? rule->per[0] : rule->by);
+               : DR_REFUSE_WITHOUT(
+                     DR_CONSENT_REPEATED_SCAN, err,
+                     "%s: no index begins with %s, so the collection would be read again for "
+                     "every parent; create an index, or set \"allow_scan\": true",
+                     coll->ns, rule->per_count > 0 ? rule->per[0] : rule->by);
 }
 
 /* Takes `condition`. The field may have other conditions already. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "data/consent.h"
 
 /* ---- names ---- */
 
@@ -129,11 +130,12 @@ enum dr_code sql_store_table_usable(const struct sql_store_table *t, bool allow_
                        t->shown);
     }
     if (t->key_count == 0 && !allow_no_key) {
-        return dr_fail(err, DR_UNSUPPORTED,
-                       "table %s has no usable key: a primary key or a unique index over columns "
-                       "that are never NULL is needed to identify its rows; add one, or set "
-                       "\"allow_no_key\": true to work row by row",
-                       t->shown);
+        (void)dr_fail(err, DR_UNSUPPORTED,
+                      "table %s has no usable key: a primary key or a unique index over columns "
+                      "that are never NULL is needed to identify its rows; add one, or set "
+                      "\"allow_no_key\": true to work row by row",
+                      t->shown);
+        return dr_needs_consent(err, DR_CONSENT_NO_KEY, DR_UNSUPPORTED);
     }
     if (t->stored_count == 0) {
         return dr_fail(err, DR_UNSUPPORTED, "table %s has no stored columns", t->shown);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/suggest.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "engine/plan/walk.h"
 #include "sql/table/guard.h"
@@ -78,23 +79,24 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
         return DR_OK;
     }
     if (c->selected != DR_EXTENT_COUNTED) {
-        return dr_fail(
-            err, DR_REFUSED,
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
             "%s: every %s may be selected: the count failed, and no %s was found that "
             "stays; set \"whole_collection\": true if that is intended, or let the count "
             "finish (for an SQL server, raise read_timeout in the URL)",
             c->name, item, item);
     }
     if (dr_plan_is_estimate(p, c)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
-                       "; set \"whole_collection\": true if that is intended",
-                       c->name, item, c->rows_total);
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
+            "%s: the filter matches every %s that was sampled, and perhaps all %" PRIu64
+            "; set \"whole_collection\": true if that is intended",
+            c->name, item, c->rows_total);
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: the filter matches every %s (%" PRIu64
-                   "); set \"whole_collection\": true if that is intended",
-                   c->name, item, c->rows_total);
+    return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
+                             "%s: the filter matches every %s (%" PRIu64
+                             "); set \"whole_collection\": true if that is intended",
+                             c->name, item, c->rows_total);
 }
 
 bool dr_plan_may_keep_all(const struct dr_collection *c, uint64_t referenced)
@@ -126,11 +128,12 @@ enum dr_code dr_plan_guard_sight(struct dr_plan *p, bool takes_all, struct dr_er
                             ? first->name
                             : dr_plan_text(p, "%s and %" PRIu32 " more", first->name, count - 1);
     if (!is_believed) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: row security shows this login no row at all, so rows may be due that "
-                       "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
-                       "set \"allow_row_security\": true if this login has no rows",
-                       names);
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ROW_SECURITY, err,
+            "%s: row security shows this login no row at all, so rows may be due that "
+            "it cannot see; use a login that sees them, such as one with BYPASSRLS, or "
+            "set \"allow_row_security\": true if this login has no rows",
+            names);
     }
     dr_warn(p->warnings, DR_WARN_ROW_SECURITY,
             "row security applies to %s: rows that are hidden from this login stay, and "
@@ -178,10 +181,10 @@ enum dr_code dr_plan_guard_collection(const struct dr_plan *p, const struct dr_c
         .arg = p};
     DR_TRY(dr_sql_guard(c->obstacles, c->name, &intent, err));
     if (c->has_triggers && !p->request->allow_triggers) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s has triggers, and what they change is not archived; set "
-                       "\"allow_triggers\": true to let them run",
-                       c->name);
+        return DR_REFUSE_WITHOUT(DR_CONSENT_TRIGGERS, err,
+                                 "%s has triggers, and what they change is not archived; set "
+                                 "\"allow_triggers\": true to let them run",
+                                 c->name);
     }
     if (!p->request->irreversible && (p->can & DR_CAN_RESTORE) == 0) {
         return dr_fail(err, DR_UNSUPPORTED,

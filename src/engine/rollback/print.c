@@ -2,6 +2,7 @@
 /* Prints the preview of a rollback for a terminal. Pure. */
 #include <string.h>
 
+#include "base/shell.h"
 #include "engine/plan/columns.h"
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
@@ -11,8 +12,6 @@ enum { ROWS_SHOWN = 20, COUNT_BYTES = 32 };
 /* Options are written so that they can be pasted into a shell. `value` may be NULL. */
 static void add_option(struct dr_str *line, const json_t *d, const char *option, const char *value)
 {
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-=";
     const char *column = dr_json_get_string(d, "column");
     DR_AUTO(str) struct dr_str word = {0};
     dr_str_addf(&word, "%s%s%s", dr_json_get_string(d, "table"), column[0] == '\0' ? "" : ".",
@@ -20,12 +19,8 @@ static void add_option(struct dr_str *line, const json_t *d, const char *option,
     if (value != NULL) {
         dr_str_addf(&word, "=%s", value);
     }
-    const char *quote = strspn(dr_str_text(&word), plain) == word.len ? "" : "'";
-    dr_str_addf(line, "%s %s", option, quote);
-    for (const char *c = dr_str_text(&word); *c != '\0'; c++) {
-        dr_str_addf(line, "%.1s%s", c, *c == '\'' ? "\\''" : "");
-    }
-    dr_str_add(line, quote);
+    dr_str_addf(line, "%s ", option);
+    dr_shell_add_word(line, dr_str_text(&word));
 }
 
 static void describe_column(const json_t *d, const char *kind, bool is_settled, struct dr_str *line)

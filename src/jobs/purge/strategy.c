@@ -10,6 +10,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "data/consent.h"
 #include "data/warning.h"
 
 static bool choose_chunks(struct dr_plan *p, struct dr_walk *w)
@@ -181,8 +182,8 @@ static enum dr_code choose_scan(struct dr_plan *p, struct dr_walk *w, const char
     if (!p->request->allow_scan) {
         char rows[32];
         const char *on = field == NULL ? w->range.filter->term[0].field : field;
-        return dr_fail(
-            err, DR_REFUSED,
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_SCAN, err,
             "%s: neither shard key nor index fits the filter, so %s would read all %s rows on "
             "%" PRIu64 " node%s (%s). Set \"allow_scan\": true to accept that, or create "
             "an index on %s, or set \"temp_index\": true",

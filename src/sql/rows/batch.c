@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/fault.h"
+#include "data/consent.h"
 #include "sql/rows/mask.h"
 #include "sql/walk/undo_check.h"
 
@@ -330,10 +331,10 @@ enum dr_code dr_sql_batch_judge_misfit(const struct dr_range *range, const char 
                                        struct dr_undo_check *check, struct dr_err *err)
 {
     if (!range->allows_misfits) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: in a rehearsal, rows did not come back (%.400s); correct "
-                       "that, " DR_SQL_MISFIT_OPTIONS,
-                       range->collection, reason);
+        return DR_REFUSE_WITHOUT(DR_CONSENT_MISFITS, err,
+                                 "%s: in a rehearsal, rows did not come back (%.400s); correct "
+                                 "that, " DR_SQL_MISFIT_OPTIONS,
+                                 range->collection, reason);
     }
     dr_copy_text(check->misfit, sizeof check->misfit, reason);
     dr_copy_text(check->obstacle, sizeof check->obstacle, "some of its first rows are misfits");

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/unicode.h"
 #include "base/words.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
@@ -395,8 +396,9 @@ static enum dr_code read_list(struct fixing *x, struct dr_err *err)
         return dr_fail_nomem(err);
     }
     if (!is_indexed) {
-        return dr_fail(
-            err, DR_REFUSED,
+        enum { SHORT_LIST_MAX = 1000 };
+        return DR_REFUSE_WITHOUT(
+            l->literal_count <= SHORT_LIST_MAX ? DR_CONSENT_SCAN : DR_CONSENT_REPEATED_SCAN, err,
             "%s: no index begins with %s, so the table would be read again for every few "
             "thousand keys; create an index, or set \"allow_scan\": true",
             x->table->name, names);

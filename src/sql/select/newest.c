@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "base/words.h"
+#include "data/consent.h"
 #include "sql/select/select_private.h"
 
 /* Puts the parent's columns in the order of an index that continues with `by`, if there is one. */
@@ -64,10 +65,11 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
         follow_index(r, &t->index[i]);
     }
     return is_indexed ? DR_OK
-                      : dr_fail(err, DR_REFUSED,
-                                "%s: no index begins with %s, so the table would be read again for "
-                                "every row; create an index, or set \"allow_scan\": true",
-                                t->name, r->part[0]->name);
+                      : DR_REFUSE_WITHOUT(
+                            s->is_few ? DR_CONSENT_REPEATED_SCAN : DR_CONSENT_SCAN, err,
+                            "%s: no index begins with %s, so the table would be read again for "
+                            "every row; create an index, or set \"allow_scan\": true",
+                            t->name, r->part[0]->name);
 }
 
 static void add_parts(const struct selection_ranking *r, uint32_t from, uint32_t upto,

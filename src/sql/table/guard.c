@@ -2,6 +2,8 @@
 /* Implements guard.h. Pure. */
 #include "sql/table/guard.h"
 
+#include "data/consent.h"
+
 /* ---- listing ---- */
 
 struct listing {
@@ -231,9 +233,15 @@ enum dr_code dr_sql_guard(const struct dr_sql_obstacle *list, const char *shown,
     if (count > NAMES_MAX) {
         dr_str_addf(&names, " and %u more", count - NAMES_MAX);
     }
-    return dr_fail(err, DR_REFUSED, "%s %s%s%s: %s", shown,
-                   is_trigger ? "has triggers or rules (" : "cannot be purged because of ",
-                   dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
+    const bool needs_children =
+        intent->children != DR_CHILDREN_FOLLOWED && first->kind != DR_OBSTACLE_HIDDEN_CHILD;
+    const enum dr_consent consent = is_trigger       ? DR_CONSENT_TRIGGERS
+                                    : needs_children ? DR_CONSENT_CHILDREN
+                                                     : DR_CONSENT_NONE;
+    return DR_REFUSE_WITHOUT(consent, err, "%s %s%s%s: %s", shown,
+                             is_trigger ? "has triggers or rules ("
+                                        : "cannot be purged because of ",
+                             dr_str_text(&names), is_trigger ? ")" : "", explain(first, intent));
 }
 
 static bool covers_all(const void *arg, const char *schema, const char *table)

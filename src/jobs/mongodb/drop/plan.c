@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "base/words.h"
+#include "data/consent.h"
 #include "data/document.h"
 #include "data/warning.h"
 #include "engine/plan/nightly.h"
@@ -206,15 +207,16 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
         dr_plan_advise_index(p, index_statement(p, c));
         return DR_OK;
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
-                   " shard%s. Set \"allow_scan\": true to accept that, or set \"temp_index\": "
-                   "true, or create an index: %s",
-                   c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
-                   dr_human_count(c->rows_total, rows, sizeof rows),
-                   c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
-                   c->sharding == DR_UNSHARDED || p->survey->node_count == 1 ? "" : "s",
-                   index_statement(p, c));
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_REPEATED_SCAN, err,
+        "%s: %s, so %s (%s) would go through %s documents on %" PRIu32
+        " shard%s. Set \"allow_scan\": true to accept that, or set \"temp_index\": "
+        "true, or create an index: %s",
+        c->name, why, dr_strategy_name(strategy), dr_strategy_efficiency(strategy),
+        dr_human_count(c->rows_total, rows, sizeof rows),
+        c->sharding == DR_UNSHARDED ? 1 : p->survey->node_count,
+        c->sharding == DR_UNSHARDED || p->survey->node_count == 1 ? "" : "s",
+        index_statement(p, c));
 }
 
 /* The server refuses a second index with the key of one that cannot serve, such as a hidden one.
@@ -241,10 +243,11 @@ static enum dr_code plan_temp_index(struct dr_plan *p, struct dr_walk *w, struct
     const char *field = first_field(dr_mongodb_filter_of(p->request, collection));
     const uint32_t bits = DR_CAN_INDEX | DR_CAN_COMMAND; /* DR_CAN_TEMP_INDEX is about SQL */
     if (field == NULL) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: no index can serve this filter, it compares no field that every "
-                       "match has; set \"allow_scan\": true to read all documents",
-                       c->name);
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_REPEATED_SCAN, err,
+            "%s: no index can serve this filter, it compares no field that every "
+            "match has; set \"allow_scan\": true to read all documents",
+            c->name);
     }
     if ((p->can & bits) != bits) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this store cannot make a temporary index",

@@ -9,6 +9,7 @@
 #include "adapters/qdrant/client.h"
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/shell.h"
 
 enum { COUNT_BYTES = 32 };
 
@@ -139,33 +140,20 @@ static enum dr_code verify(const struct promote_question *q, const json_t *clust
 
 /* ---- printing ---- */
 
-static void add_shell_word(struct dr_str *out, const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./";
-    const char *quote = word[strspn(word, plain)] == '\0' ? "" : "'";
-    dr_str_add(out, quote);
-    for (const char *at = word; *at != '\0'; at++) {
-        dr_str_add(out, *at == '\'' ? "'\\'" : "");
-        dr_str_addc(out, *at);
-    }
-    dr_str_add(out, quote);
-}
-
 /* The words that every command of the procedure begins with. */
 static void add_command(const struct promote_question *q, struct dr_str *out)
 {
     char word[PROMOTE_KEY_BYTES_MAX + sizeof "\"\""];
     const char *key = json_is_string(q->key) ? json_string_value(q->key) : "";
     dr_str_add(out, "drover qdrant promote --collection ");
-    add_shell_word(out, q->name);
+    dr_shell_add_word(out, q->name);
     if (json_is_integer(q->key)) {
         dr_str_addf(out, " --default-shard-key %lld", json_integer_value(q->key));
     } else if (strcmp(key, "default") != 0) {
         const char *quote = key[0] == '"' || key[strspn(key, "0123456789")] == '\0' ? "\"" : "";
         (void)snprintf(word, sizeof word, "%s%s%s", quote, key, quote);
         dr_str_add(out, " --default-shard-key ");
-        add_shell_word(out, word);
+        dr_shell_add_word(out, word);
     }
 }
 
@@ -174,7 +162,7 @@ static void print_procedure(const struct promote_question *q, const char *key, s
     DR_AUTO(str) struct dr_str command = {0};
     DR_AUTO(str) struct dr_str baseline = {0};
     add_command(q, &command);
-    add_shell_word(&baseline, q->baseline != NULL ? q->baseline : "baseline.json");
+    dr_shell_add_word(&baseline, q->baseline != NULL ? q->baseline : "baseline.json");
     const char *drover = dr_str_text(&command);
     dr_str_addf(out,
                 "The collection can be promoted. Nothing in it was changed. The procedure:\n\n"

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/words.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
@@ -61,10 +62,11 @@ static enum dr_code choose_strategy(struct dr_plan *p, struct dr_plan_part *part
         dr_plan_json_text(p, json_pack("{s:s, s:s}", "field_name", field, "field_schema",
                                        is_age ? d->index_type : "TYPE")));
     if (c->rows_total > SCANNED_POINTS_MAX && !p->request->allow_scan && !dr_plan_is_nightly(p)) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: %s, so all %s points would be read; set \"allow_scan\": true, or "
-                       "create the index: %s",
-                       p->target, part->why, dr_plan_count_text(p, c->rows_total), request);
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_SCAN, err,
+            "%s: %s, so all %s points would be read; set \"allow_scan\": true, or "
+            "create the index: %s",
+            p->target, part->why, dr_plan_count_text(p, c->rows_total), request);
     }
     dr_plan_advise_index(p, request);
     return DR_OK;

@@ -7,6 +7,7 @@
  *   scan      each node is read whole. In a cluster too: slots move while it runs.
  *
  * Both select the same keys: a description that leaves values open can only be scanned. Pure. */
+#include "data/consent.h"
 #include "jobs/redis/purge/servers.h"
 #include "jobs/redis/stats/plan_private.h"
 
@@ -150,11 +151,11 @@ static enum dr_code guard_scan(const struct dr_plan *p, const struct dr_collecti
     if (is_scan_allowed(p)) {
         return DR_OK;
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: %s on %" PRIu64
-                   " node%s (low). Set \"allow_scan\": true to accept that, or "
-                   "list applications and metrics and a period that is short enough",
-                   p->target, why, c->chunk_count, c->chunk_count == 1 ? "" : "s");
+    return DR_REFUSE_WITHOUT(DR_CONSENT_SCAN, err,
+                             "%s: %s on %" PRIu64
+                             " node%s (low). Set \"allow_scan\": true to accept that, or "
+                             "list applications and metrics and a period that is short enough",
+                             p->target, why, c->chunk_count, c->chunk_count == 1 ? "" : "s");
 }
 
 /* --- the plan -------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "data/consent.h"
 #include "sql/table/guard.h"
 
 struct guarded {
@@ -58,13 +59,15 @@ static void guard_table(const struct family_model *m, const json_t *job,
     if (family_ok(db)) {
         db->x.rc = dr_sql_guard(obstacles, t->shown, &intent, &db->err);
     }
-    if (needs_key && t->key.count == 0) {
+    if (needs_key && t->key.count == 0 && family_ok(db)) {
+        const bool is_linked = t->seed == NULL || t->links != NULL || events == DR_SQL_ON_UPDATE;
         dr_sql_fail(&db->x, DR_REFUSED,
                     "%s needs a primary key, or a unique index over columns that are NOT NULL%s",
                     t->shown,
-                    t->seed == NULL || t->links != NULL || events == DR_SQL_ON_UPDATE ? ""
+                    is_linked     ? ""
                     : db->x.is_pg ? "; or set \"allow_no_key\": true"
                                   : "; nothing refers to it, so leave out --with-children");
+        db->err.consent = !is_linked && db->x.is_pg ? DR_CONSENT_NO_KEY : DR_CONSENT_NONE;
     }
 }
 

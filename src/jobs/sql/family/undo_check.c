@@ -5,6 +5,7 @@
 
 #include "base/discreet.h"
 #include "base/json_build.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/walk/sight.h"
@@ -110,11 +111,12 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
                         json_t *marks)
 {
     struct rehearsal *h = arg;
-    if (!dr_json_get_flag(h->run->job, "allow_misfits")) {
-        dr_sql_fail(&h->run->db.x, DR_REFUSED,
-                    "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
-                    "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
-                    dr_discreet(reject->key), s->shown, reject->reason);
+    if (!dr_json_get_flag(h->run->job, "allow_misfits") && family_ok(&h->run->db)) {
+        h->run->db.x.rc = DR_REFUSE_WITHOUT(
+            DR_CONSENT_MISFITS, &h->run->db.err,
+            "a rollback could not put the row %.200s of %s back, as a rehearsal has shown: "
+            "%s; correct such rows, " DR_SQL_MISFIT_OPTIONS,
+            dr_discreet(reject->key), s->shown, reject->reason);
     } else if (!h->has_misfit) {
         tell_misfits(h->warnings, s->shown, reject->reason);
         h->has_misfit = true;

@@ -9,6 +9,7 @@
 #include "base/json_build.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "data/consent.h"
 #include "engine/plan/builder.h"
 #include "jobs/sql/family/run_private.h"
 
@@ -95,9 +96,10 @@ static void guard_whole(struct family_db *db, const json_t *job, const struct fa
 {
     if (t->restorable.sql != NULL &&
         has_row(db, t, dr_sql_format(&db->x, "NOT %s", t->restorable.sql))) {
-        dr_sql_fail(&db->x, DR_REFUSED,
-                    "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
-                    t->shown, t->restorable.reason, t->restorable.remedy);
+        db->x.rc = DR_REFUSE_WITHOUT(
+            DR_CONSENT_MISFITS, &db->err,
+            "%s cannot be emptied: rows would stay because %s; %s, " DR_SQL_MISFIT_OPTIONS,
+            t->shown, t->restorable.reason, t->restorable.remedy);
     }
     for (const struct family_link *l = t->links; l != NULL; l = l->next) {
         if (l->action == FAMILY_KEEP && !l->is_guard &&

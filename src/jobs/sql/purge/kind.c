@@ -146,6 +146,7 @@ const struct dr_kind dr_sql_purge_kind = {
     .summary = "Delete the rows of an SQL table that an expression selects",
     .say = {"delete", "deletes", "deleted", "rows"},
     .policy = {.engines = "sqlite mysql postgres catalog", .table_key = "table"},
+    .with_children = DR_SQL_FAMILY_NAME,
     .form = &dr_sql_purge_form,
     .keys = dr_sql_purge_keys,
     .has_own_database = true,

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "data/consent.h"
 #include "data/warning.h"
 #include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
@@ -36,8 +37,8 @@ static const char *expression_of(const struct dr_plan *p)
 static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct dr_err *err)
 {
     if (p->survey->sql->cascades != NULL) {
-        return dr_fail(
-            err, DR_REFUSED,
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_CHILDREN, err,
             "%s: deleting its rows would change rows of %s, which would not be archived; %s",
             p->target, p->survey->sql->cascades, remedy);
     }
@@ -47,11 +48,12 @@ static enum dr_code guard_cascades(struct dr_plan *p, const char *remedy, struct
 static enum dr_code guard_key(struct dr_plan *p, const struct dr_sql_survey *f, struct dr_err *err)
 {
     if (f->key == NULL && !wants(p)->allow_no_key) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: no usable key: no primary key and no unique index over columns that "
-                       "are never NULL. Add one, or set \"allow_no_key\": true to change rows one "
-                       "at a time by all their columns, which is slow",
-                       p->target);
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_NO_KEY, err,
+            "%s: no usable key: no primary key and no unique index over columns that "
+            "are never NULL. Add one, or set \"allow_no_key\": true to change rows one "
+            "at a time by all their columns, which is slow",
+            p->target);
     }
     return DR_OK;
 }
@@ -66,24 +68,26 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
         return DR_OK;
     }
     if (c->sight != DR_SEES_ALL) { /* TRUNCATE and DROP would take the hidden rows too */
-        return dr_fail(err, DR_REFUSED,
-                       "%s: the expression selects all %s rows that row security shows this "
-                       "login; hidden rows were not counted, and stay. Set \"whole_collection\": "
-                       "true if that is intended",
-                       p->target, dr_plan_count_text(p, c->rows_total));
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
+            "%s: the expression selects all %s rows that row security shows this "
+            "login; hidden rows were not counted, and stay. Set \"whole_collection\": "
+            "true if that is intended",
+            p->target, dr_plan_count_text(p, c->rows_total));
     }
     if (p->request->mask != NULL) {
-        return dr_fail(
-            err, DR_REFUSED,
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
             "%s: all %s rows would be masked; set \"whole_collection\": true if that is intended",
             p->target, dr_plan_count_text(p, c->rows_total));
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: the expression selects all %s rows. If you mean that, set "
-                   "\"whole_collection\": true. \"mode\": \"truncate\" or \"mode\": \"drop\" is "
-                   "faster, but keeps no archive%s%s",
-                   p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : "; ",
-                   f->advice == NULL ? "" : f->advice);
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_ALL, err,
+        "%s: the expression selects all %s rows. If you mean that, set "
+        "\"whole_collection\": true. \"mode\": \"truncate\" or \"mode\": \"drop\" is "
+        "faster, but keeps no archive%s%s",
+        p->target, dr_plan_count_text(p, c->rows_total), f->advice == NULL ? "" : "; ",
+        f->advice == NULL ? "" : f->advice);
 }
 
 /* A walk along a unique key needs no consent for a backlog, and reads no more on later nights. In a
@@ -103,11 +107,12 @@ static enum dr_code guard_plan(struct dr_plan *p, const struct dr_collection *c,
         c->rows_total == 0 || may_scan(p, c, f)) {
         return DR_OK;
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: the statement uses no index (%s): every batch would read or sort the whole "
-                   "table. Refresh the table's statistics (ANALYZE), set \"key\" to indexed "
-                   "columns, or set \"allow_scan\": true",
-                   p->target, f->plan);
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_SCAN, err,
+        "%s: the statement uses no index (%s): every batch would read or sort the whole "
+        "table. Refresh the table's statistics (ANALYZE), set \"key\" to indexed "
+        "columns, or set \"allow_scan\": true",
+        p->target, f->plan);
 }
 
 /* --- strategy of rows ------------------------------------------------------------------------ */
@@ -138,19 +143,20 @@ static enum dr_code need_consent(struct dr_plan *p, const struct dr_collection *
     const char *rows = dr_plan_count_text(p, c->rows_total);
     const char *matched = dr_plan_count_text(p, c->rows_matched);
     if (better == NULL) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: no index serves the expression, so scan (low) would read %s rows for "
-                       "the %s that match. Set \"allow_scan\": true to accept that, "
-                       "or %s",
-                       p->target, rows, matched,
-                       f->new_index != NULL ? dr_plan_text(p, "run %s", f->new_index)
-                                            : "create an index");
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_SCAN, err,
+            "%s: no index serves the expression, so scan (low) would read %s rows for "
+            "the %s that match. Set \"allow_scan\": true to accept that, "
+            "or %s",
+            p->target, rows, matched,
+            f->new_index != NULL ? dr_plan_text(p, "run %s", f->new_index) : "create an index");
     }
-    return dr_fail(err, DR_REFUSED,
-                   "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
-                   "fits better: use \"key\": [\"%s\"], or set \"allow_scan\": "
-                   "true",
-                   p->target, rows, matched, better->name, better->field[0]);
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_SCAN, err,
+        "%s: a walk by its key would scan (low) %s rows for the %s that match. Index %s "
+        "fits better: use \"key\": [\"%s\"], or set \"allow_scan\": "
+        "true",
+        p->target, rows, matched, better->name, better->field[0]);
 }
 
 static enum dr_code choose_strategy(struct dr_plan *p, const struct dr_collection *c,
