@@ -121,6 +121,12 @@ target_compile_definitions(libdrover PUBLIC _GNU_SOURCE _FILE_OFFSET_BITS=64 $<$
     INTERFACE ${DROVER_PARTS})
 # The same objects also make the modules, and a precompiled header suits only objects that have its options.
 target_compile_options(libdrover PRIVATE -fPIC -fno-semantic-interposition)
+if(DROVER_SANITIZE)
+    # The plain build searches the same files for warnings, and without the false ones that sanitizers cause.
+    get_target_property(options libdrover COMPILE_OPTIONS)
+    list(FILTER options EXCLUDE REGEX "^-W")
+    set_target_properties(libdrover PROPERTIES COMPILE_OPTIONS "${options}")
+endif()
 # Nearly every file reads these. `make check` compiles without them, and so finds a missing #include.
 target_precompile_headers(libdrover PRIVATE <inttypes.h> <pthread.h> <stdio.h> <stdlib.h> <string.h>
     <base/clock.h> <base/json.h> <base/str.h>)

@@ -11,12 +11,12 @@ from runner import Task
 
 CORES = len(os.sched_getaffinity(0))
 
-# Name: folder, compiler's options, CMake's options. At -O1 the sanitizers see the same and compile faster.
+# Name: folder, compiler's options, CMake's options. At -Og the sanitizers see the same and compile faster.
 VARIANTS = {
     "unoptimised": ("build/core", "-O0", []),
     "plain": ("build/test", "-O2", []),
-    "asan": ("build/asan", "-O1", ["-DDROVER_SANITIZE=address"]),
-    "tsan": ("build/tsan", "-O1", ["-DDROVER_SANITIZE=thread"]),
+    "asan": ("build/asan", "-Og", ["-DDROVER_SANITIZE=address"]),
+    "tsan": ("build/tsan", "-Og", ["-DDROVER_SANITIZE=thread"]),
     "coverage": ("build/coverage", "-O0 --coverage", []),
 }
 

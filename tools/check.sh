@@ -9,6 +9,7 @@
 # branch left its upstream, or from HEAD if it has none. A changed header is linted through the C file of its name.
 set -u
 cd "$(dirname "$0")/.." || exit 1
+export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=16777216 # fewer page faults for the linters
 fail=0
 run() {
     name=$1
