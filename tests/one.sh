@@ -8,6 +8,8 @@
 set -eu
 namespaces="--net --ipc --pid --fork --kill-child --mount-proc"
 PATH=$PATH:/usr/sbin
+# OpenSSL would parse all public authorities for each connection to MySQL. It still finds them in its folder.
+export SSL_CERT_FILE=/dev/null
 
 # shellcheck disable=SC2086
 if [ "$1" != --inside ]; then
