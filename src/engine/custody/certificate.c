@@ -361,6 +361,14 @@ void dr_certificate_print_verdict(json_t *verdict, struct dr_str *out)
     }
 }
 
+/* The plan and the closing line of a verified purge with children say the same. */
+static bool is_routine(const json_t *facts, const char *key)
+{
+    return json_object_get(facts, "chosen") != NULL && dr_json_get_flag(facts, "verified") &&
+           dr_is_listed(key, "operation note database schema selection started ended "
+                             "archived_for_rollback chosen deleted verified tables");
+}
+
 bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out)
 {
     char word[WORD_BYTES];
@@ -379,6 +387,9 @@ bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, st
     }
     json_object_foreach(facts, key, value)
     {
+        if (!with_zeros && is_routine(facts, key)) {
+            continue;
+        }
         const bool is_totals = dr_is_listed(key, "tables stores places");
         for (size_t i = json_array_size(value); !with_zeros && is_totals && i-- > 0;) {
             if (is_zero_row(json_array_get(value, i))) {
