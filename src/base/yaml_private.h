@@ -39,6 +39,10 @@ const char *dr_json_show(const char *text, char *buf, size_t buf_bytes);
 /* yaml_read.c: sets the root and its place. */
 DR_MUST enum dr_code dr_yaml_read(struct dr_yaml *d, const char *text, struct dr_err *err);
 
+/* yaml_fold.c: the scalar `value`, which is written at `source`, with a line end after each SQL
+ * comment. JSON's false if the lines cannot be found. */
+json_t *dr_yaml_unfold_sql(const char *source, const char *value);
+
 /* yaml_types.c: what an unquoted text means where any type is allowed. NULL if a text is not UTF-8.
  */
 json_t *dr_yaml_plain_value(const char *text);

@@ -15,7 +15,7 @@ struct reader {
     yaml_parser_t parser;
     yaml_event_t event; /* the current one */
     const char *name, *text;
-    json_t *anchors;    /* name: [value, inside, bytes, height] */
+    json_t *anchors;    /* name: [value, inside, bytes, height], and then sql if it has one */
     size_t bytes;       /* of all values so far, with aliases expanded */
     size_t alias_bytes; /* the part of it that aliases added */
     struct dr_err *err;
@@ -23,6 +23,7 @@ struct reader {
 
 struct node {
     json_t *value, *inside;
+    json_t *sql;     /* from dr_yaml_unfold_sql, or NULL */
     unsigned height; /* levels of objects and lists in it */
 };
 
@@ -30,6 +31,7 @@ static void node_fini(struct node *n)
 {
     json_decref(n->value);
     json_decref(n->inside);
+    json_decref(n->sql);
     *n = (struct node){0};
 }
 
@@ -147,6 +149,21 @@ static enum dr_code check_scalar(struct reader *r)
     return check_tag(r, e->data.scalar.tag, YAML_STR_TAG);
 }
 
+static json_t *read_as_sql(const struct reader *r, const char *text)
+{
+    const yaml_event_t *e = &r->event;
+    if (e->start_mark.line == e->end_mark.line ||
+        e->data.scalar.style == YAML_LITERAL_SCALAR_STYLE ||
+        (strstr(text, "--") == NULL && strchr(text, '#') == NULL)) {
+        return NULL;
+    }
+    const char *source = line_at(r->text, e->start_mark.line);
+    for (size_t column = 0; column < e->start_mark.column && *source != '\0';) {
+        column += (*++source & 0xc0) != 0x80;
+    }
+    return dr_yaml_unfold_sql(source, text);
+}
+
 static enum dr_code read_scalar(struct reader *r, struct node *out)
 {
     const char *text = (const char *)r->event.data.scalar.value;
@@ -154,6 +171,7 @@ static enum dr_code read_scalar(struct reader *r, struct node *out)
     const bool is_unquoted = is_plain(&r->event, NULL);
     out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
     out->inside = is_unquoted ? json_string(text) : json_null();
+    out->sql = read_as_sql(r, text);
     return out->value == NULL || out->inside == NULL ? dr_fail_text(r->err) : DR_OK;
 }
 
@@ -184,6 +202,7 @@ static enum dr_code read_alias(struct reader *r, unsigned depth, struct node *ou
     }
     out->value = json_incref(json_array_get(anchor, 0));
     out->inside = json_incref(json_array_get(anchor, 1));
+    out->sql = json_incref(json_array_get(anchor, 4));
     out->height = (unsigned)json_integer_value(json_array_get(anchor, 3));
     return check_depth(r, depth + out->height);
 }
@@ -235,10 +254,15 @@ static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const st
 {
     const char *name = (const char *)key->data.scalar.value;
     raise_height(object, value->height + 1);
-    return json_object_set(object->value, name, value->value) != 0 ||
+    const bool is_sql = value->sql != NULL && strcmp(name, "where") == 0;
+    if (is_sql && !json_is_string(value->sql)) {
+        return refuse_key(r, key, "has a comment in lines that YAML joins; write \"where: |\"");
+    }
+    return json_object_set(object->value, name, is_sql ? value->sql : value->value) != 0 ||
                    json_object_set_new(
                        object->inside, name,
-                       place_create(key->start_mark.line + 1, json_incref(value->inside))) != 0
+                       place_create(key->start_mark.line + 1,
+                                    is_sql ? json_null() : json_incref(value->inside))) != 0
                ? dr_fail_text(r->err)
                : DR_OK;
 }
@@ -256,6 +280,10 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
     const char *name = (const char *)key.data.scalar.value;
     memset(&r->event, 0, sizeof r->event);
     enum dr_code rc = DR_OK;
+    if (dr_starts_with(name, "\xc2\xa0") && is_plain(&key, NULL)) {
+        rc = refuse_key(r, &key, "is indented with a no-break space; write a plain one");
+        goto out;
+    }
     if (json_object_get(written, name) != NULL) {
         rc = refuse_key(r, &key, "is given twice");
         goto out;
@@ -318,8 +346,9 @@ static enum dr_code read_node(struct reader *r, unsigned depth, struct node *out
     DR_TRY(e->type == YAML_SCALAR_EVENT ? read_scalar(r, out) : read_collection(r, depth, out));
     if (anchor != NULL) {
         DR_TRY(dr_json_set(r->anchors, anchor,
-                           json_pack("[OOIi]", out->value, out->inside,
-                                     (json_int_t)(r->bytes - bytes_before), (int)out->height),
+                           json_pack("[OOIiO*]", out->value, out->inside,
+                                     (json_int_t)(r->bytes - bytes_before), (int)out->height,
+                                     out->sql),
                            r->err));
     }
     return DR_OK;

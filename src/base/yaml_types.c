@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "base/str.h"
+#include "base/words.h"
 #include "base/yaml_private.h"
 
 enum { RULES_MAX = 128, NUMBER_BYTES = 64 };
@@ -183,6 +184,14 @@ static enum dr_code apply_to_member(struct dr_yaml *d, json_t *node, const char 
     const json_t *inside =
         place_inside(key != NULL ? json_object_get(places, key) : json_array_get(places, index));
     rules_of_member(parent, key, value, &rules);
+    if (key != NULL && json_is_null(value) && allows(&rules, "string") &&
+        dr_is_listed(key, "note description")) { /* any other empty key may be a mistake */
+        (void)json_object_del(node, key);
+        return DR_OK;
+    }
+    if (json_is_string(value) && allows(&rules, "integer") && !allows(&rules, "boolean")) {
+        inside = value; /* templates put numbers in quotes */
+    }
     if (!json_is_string(inside)) {
         return apply(d, value, inside, &rules, err);
     }
@@ -203,7 +212,8 @@ static enum dr_code apply(struct dr_yaml *d, json_t *node, const json_t *places,
     for (size_t i = 0; i < json_array_size(node); i++) {
         DR_TRY(apply_to_member(d, node, NULL, i, places, rules, err));
     }
-    for (void *at = json_object_iter(node); at != NULL; at = json_object_iter_next(node, at)) {
+    for (void *at = json_object_iter(node), *next = NULL; at != NULL; at = next) {
+        next = json_object_iter_next(node, at);
         DR_TRY(apply_to_member(d, node, json_object_iter_key(at), 0, places, rules, err));
     }
     return DR_OK;
