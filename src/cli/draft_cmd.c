@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands schema, policy suggest, subject map and subject check. Main thread. */
 #include "cli/draft_cmd.h"
+#include "care/policy/runner.h"
 
 #include <string.h>
 
@@ -75,6 +76,17 @@ static enum dr_code put_draft(const struct dr_cli *c, struct dr_str *text, struc
     return rc;
 }
 
+static enum dr_code plan_draft(const struct dr_job_rules *rules, json_t *keys, struct dr_err *err)
+{
+    json_t *job = NULL;
+    struct dr_prepared prepared = {0};
+    enum dr_error_source place;
+    DR_TRY(dr_policy_job(&(struct dr_policy){.keys = keys}, &job, err));
+    const enum dr_code rc = dr_policy_prepare(rules, NULL, job, true, &prepared, &place, err);
+    dr_prepared_fini(&prepared);
+    return rc;
+}
+
 static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
@@ -87,10 +99,11 @@ static enum dr_code draft(struct dr_cli *c, bool is_map, struct dr_err *err)
     }
     DR_AUTO(secret) char *url = dr_strdup(dr_args_text(c->args, "url", ""));
     const struct dr_draft_source source = {url, dr_args_text(c->args, "database", NULL)};
+    const struct dr_draft_judge judge = {&c->config.rules, plan_draft};
     dr_cli_hide_urls(c->args);
     c->place = DR_AT_STORE;
     DR_TRY(is_map ? dr_draft_map(&source, &text, err)
-                  : dr_draft_policies(&source, limit, &c->config.rules.protect, &text, err));
+                  : dr_draft_policies(&source, limit, &judge, &text, err));
     return put_draft(c, &text, err);
 }
 

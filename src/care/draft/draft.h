@@ -12,9 +12,15 @@ struct dr_draft_source {
     const char *database; /* may be NULL */
 };
 
+struct dr_draft_judge {
+    const struct dr_job_rules *rules;
+    /* Plans the policy with these keys, and changes nothing. */
+    enum dr_code (*plan)(const struct dr_job_rules *rules, json_t *keys, struct dr_err *err);
+};
+
 /* Append a commented YAML file. */
 DR_MUST enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
-                                       const struct dr_protect *protect, struct dr_str *out,
+                                       const struct dr_draft_judge *judge, struct dr_str *out,
                                        struct dr_err *err);
 /* DR_NOT_FOUND if no table names a person. */
 DR_MUST enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,

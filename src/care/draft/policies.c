@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/yaml.h"
 #include "care/draft/draft_private.h"
 #include "engine/request/parse.h"
 
@@ -17,6 +18,9 @@ static const char heading[] =
     "#   drover --policies FILE policy plan\n"
     "# Save it as policies.yaml in the data folder, or name it in $DROVER_POLICIES.\n"
     "policies:\n";
+
+#define SCAN_LINE "    allow_scan: true  # each run reads everything; an index avoids that\n"
+#define WHOLE_LINE "    whole_collection: true  # CHECK THE AGE: today it selects everything\n"
 
 static int compare_sizes(const void *a, const void *b)
 {
@@ -56,7 +60,8 @@ static int rank(const json_t *column)
                                                                                             : 2;
     const bool is_guess =
         !dr_outline_sounds_like_time(name_of(column)) && strcmp(time_of(column), "date") != 0;
-    return 2 * (meaning + (dr_json_get_flag(column, "is_indexed") ? 3 : 0)) - is_guess;
+    const int for_index = meaning == 1 ? 3 : 5; /* every _id has one */
+    return 2 * (meaning + (dr_json_get_flag(column, "is_indexed") ? for_index : 0)) - is_guess;
 }
 
 /* Lists the time columns in comments, and returns the best or NULL. */
@@ -124,8 +129,39 @@ static void add_schedule(struct dr_str *out, size_t number)
                 (FIRST_HOUR + minutes / 60) % 24);
 }
 
+/* Adds the policy with the fewest consents that let its plan pass, or else the plan's refusal. The
+ * text has no password, so the plan takes `url`. */
+static void add_if_planned(struct dr_str *out, const char *url, const json_t *table,
+                           const char *keys, const struct dr_draft_judge *judge, json_t **used)
+{
+    static const char *const consents[] = {"", WHOLE_LINE, SCAN_LINE, (SCAN_LINE WHOLE_LINE)};
+    struct dr_err first = {0};
+    for (size_t i = 0; i < sizeof consents / sizeof consents[0]; i++) {
+        DR_AUTO(free) char *text = dr_asprintf("%s%s", keys, consents[i]);
+        struct dr_yaml *file = NULL;
+        struct dr_err why = {0};
+        enum dr_code rc = dr_yaml_parse("draft.yaml", text, &file, &why);
+        if (rc == DR_OK) {
+            (void)json_object_set_new(dr_yaml_root(file), "store", json_string(url));
+            rc = judge->plan(judge->rules, dr_yaml_root(file), &why);
+        }
+        dr_yaml_destroy(file);
+        if (rc == DR_OK) {
+            add_policy_name(out, table, used);
+            dr_str_add(out, text);
+            return;
+        }
+        first = i == 0 ? why : first;
+        if (rc != DR_REFUSED) {
+            break;
+        }
+    }
+    draft_add_key(out, "  #   ", "It gets no policy, because the plan fails", first.msg);
+}
+
 /* A prefix has only letters, _ and -, and ends with : or /. */
-static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix, json_t **used)
+static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix,
+                       const struct dr_draft_judge *judge, json_t **used)
 {
     char keys[NUMBER_BYTES];
     const size_t number = json_object_size(*used);
@@ -134,12 +170,13 @@ static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix
         name_of(prefix), dr_human_count(dr_json_get_count(prefix, "rows"), keys, sizeof keys),
         dr_json_get_count(prefix, "lasting"), dr_json_get_count(prefix, "asked"));
     if (dr_json_get_count(prefix, "lasting") > 0) {
-        add_policy_name(out, prefix, used);
-        dr_str_add(out, "    enabled: false\n");
-        draft_add_store(out, "    ", "store", url);
-        dr_str_addf(out, "    match: [\"%s*\"]\n    no_ttl: true\n    idle: 90d\n",
+        DR_AUTO(str) struct dr_str policy = {0};
+        dr_str_add(&policy, "    enabled: false\n");
+        draft_add_store(&policy, "    ", "store", url);
+        dr_str_addf(&policy, "    match: [\"%s*\"]\n    no_ttl: true\n    idle: 90d\n",
                     name_of(prefix));
-        add_schedule(out, number);
+        add_schedule(&policy, number);
+        add_if_planned(out, url, prefix, policy.data, judge, used);
     }
 }
 
@@ -159,8 +196,7 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
     dr_str_add(out, "}\n");
     add_schedule(out, number);
     if (!dr_json_get_flag(column, "is_indexed")) {
-        dr_str_add(out,
-                   "    allow_scan: true  # each run reads everything; an index avoids that\n");
+        dr_str_add(out, SCAN_LINE);
     }
     if (dr_json_get_length(table, "children") > 0) {
         dr_str_add(out, "    skip_referenced: true  # to delete the children too, write "
@@ -176,24 +212,33 @@ static bool is_fit_for_job(const char *name)
     return dr_request_check_name("", name, NULL) == DR_OK;
 }
 
+/* A large table of "versions" is the history of other rows. */
+static bool describes_schema(const json_t *table)
+{
+    const char *name = name_of(table);
+    return dr_outline_has_word(name, "migration migrations flyway databasechangelog schema_version "
+                                     "schema_versions db_version databasechangeloglock") ||
+           (dr_json_get_count(table, "rows") <= 1 && dr_outline_has_word(name, "version schema"));
+}
+
 static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
-                       const json_t *const *table, size_t count, const struct dr_protect *protect)
+                       const json_t *const *table, size_t count, const struct dr_draft_judge *judge)
 {
     DR_AUTO(json) json_t *used = json_object();
     for (size_t i = 0; i < count; i++) {
         if (draft_is_engine(outline, "redis")) {
-            add_prefix(out, url, table[i], &used);
+            add_prefix(out, url, table[i], judge, &used);
             continue;
         }
         describe_table(out, outline, table[i]);
         const json_t *column = describe_times(out, table[i]);
-        if (dr_protect_covers(protect, database_of(table[i]), name_of(table[i]))) {
+        if (dr_protect_covers(&judge->rules->protect, database_of(table[i]), name_of(table[i]))) {
             dr_str_add(out, "  #   Its name is protected, so it gets no policy.\n");
         } else if (draft_holds_users(table[i])) {
             dr_str_add(
                 out,
                 "  #   It seems to hold people, who must not go by age. See drover subject map.\n");
-        } else if (dr_outline_has_word(name_of(table[i]), "migrations flyway databasechangelog")) {
+        } else if (describes_schema(table[i])) {
             dr_str_add(out, "  #   It seems to list the applied migrations, which must stay.\n");
         } else if (column == NULL) {
             dr_str_add(out, "  #   No column with a time was found.\n");
@@ -202,15 +247,15 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
             dr_str_add(
                 out, "  #   A job cannot use a name that is so long or has control characters.\n");
         } else {
-            const size_t number = json_object_size(used);
-            add_policy_name(out, table[i], &used);
-            add_policy(out, url, outline, table[i], column, number);
+            DR_AUTO(str) struct dr_str policy = {0};
+            add_policy(&policy, url, outline, table[i], column, json_object_size(used));
+            add_if_planned(out, url, table[i], policy.data, judge, &used);
         }
     }
 }
 
 enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t tables_max,
-                               const struct dr_protect *protect, struct dr_str *out,
+                               const struct dr_draft_judge *judge, struct dr_str *out,
                                struct dr_err *err)
 {
     DR_AUTO(json) json_t *outline = NULL;
@@ -225,7 +270,7 @@ enum dr_code dr_draft_policies(const struct dr_draft_source *source, uint64_t ta
     }
     qsort(table, count, sizeof(const json_t *), compare_sizes);
     dr_str_add(out, heading);
-    add_tables(out, source->url, outline, table, count < tables_max ? count : tables_max, protect);
+    add_tables(out, source->url, outline, table, count < tables_max ? count : tables_max, judge);
     if (count > tables_max) {
         dr_str_addf(out, "\n# Smaller tables that are left out: %zu. --limit shows more.\n",
                     count - (size_t)tables_max);

@@ -169,7 +169,7 @@ bool draft_holds_users(const json_t *table)
     const bool is_log = dr_outline_has_word(
         word, "log auditlog event history audit attempt session token reset code request message "
               "mail email notification outbox queue job order invoice payment comment visit call "
-              "sms invitation");
+              "sms invitation run execution task build deployment");
     const json_t *columns = json_object_get(table, "columns");
     const json_t *children = json_object_get(table, "children");
     bool holds = dr_guess_holds_people(name_of(table)) ||
@@ -181,7 +181,7 @@ bool draft_holds_users(const json_t *table)
             holds ||
             (!dr_guess_has_class(column, "flag") &&
              (dr_outline_has_word(name, "password passwd passwort pwd pass pw passhash pwhash") ||
-              (!is_log &&
+              (!is_log && !dr_outline_has_word(name, "by starter creator actor triggering") &&
                (dr_guess_is_email(table, column) || dr_outline_has_word(name, identifying)))));
     }
     for (size_t i = 0; i < json_array_size(children); i++) {

@@ -74,7 +74,7 @@ def save(folder, name, values):
 
 def planned(folder, policies):
     """The items that each policy would delete. Every item of the samples is old."""
-    save(folder, "all.json", {"defaults": {"whole_collection": True}, "policies": policies})
+    save(folder, "all.json", {"policies": policies})
     answer = json.loads(drover(folder, "--policies", "all.json", "policy", "plan", "--json"))
     return {plan["name"]: plan["plan"]["estimated"] for plan in answer["policies"]}
 
@@ -129,6 +129,18 @@ def times_are_found_by_their_values_and_people_get_no_policy(site):
     policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--limit", "99")["policies"]
     assert {p["table"]: p["older_than"]["column"] for p in policies.values() if p["table"] in tables} == {
         "history": "clock", "messwerte": "wann", "notizen": "erfasst", "mail_log": "sent"}, policies
+
+
+@case("sqlite")
+def a_draft_passes_its_plan_and_prefers_an_index(site):
+    site.fill("flow_run", "started date, expires date, starter_user_name text", "'2020-01-01', '2020-01-01', 'a'", 3)
+    for table in "version", "watched":
+        site.fill(table, "checked_on date", "'2020-01-01'", 1)
+    site.sql("CREATE INDEX started ON flow_run (started);"
+             "CREATE TRIGGER gone AFTER DELETE ON watched BEGIN DELETE FROM likes; END;")
+    policies = draft(site.home, "p.yaml", "policy", "suggest", "--url", "shop", "--limit", "99")["policies"]
+    assert policies["old-flow-run"]["older_than"]["column"] == "started"
+    assert not {"old-version", "old-watched"} & set(planned(site.home, policies))
 
 
 @case(*ENGINES)
