@@ -26,6 +26,9 @@ DR_MUST enum dr_code dr_findings_of_archives(struct dr_queue *q,
 /* health_access.c */
 DR_MUST enum dr_code dr_findings_of_access(struct dr_queue *q, struct dr_health_report *r,
                                            struct dr_err *err);
+/* The same file; connects to stores. */
+DR_MUST enum dr_code dr_findings_of_protect(const struct dr_job_rules *rules,
+                                            struct dr_health_report *r, struct dr_err *err);
 /* health_erasures.c */
 DR_MUST enum dr_code dr_findings_of_erasures(struct dr_queue *q, struct dr_health_report *r,
                                              struct dr_err *err);

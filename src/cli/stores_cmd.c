@@ -6,6 +6,7 @@
 #include "cli/cli_private.h"
 #include "engine/address/address.h"
 #include "engine/plan/columns.h"
+#include "engine/request/protect.h"
 
 static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
 {
@@ -51,6 +52,15 @@ enum dr_code dr_cli_stores(struct dr_cli *c, int *exit_out, struct dr_err *err)
         }
         DR_TRY(dr_json_set(store, "error",
                            found == DR_OK ? json_null() : dr_show_text_json(why.msg), err));
+    }
+    if (dr_args_has(c->args, "connect")) {
+        json_t *unmatched = dr_protect_find_unmatched(&c->config.rules.protect);
+        DR_TRY(dr_json_set(answer, "unmatched_protect", unmatched, err));
+        for (i = 0; !c->is_json && i < json_array_size(unmatched); i++) {
+            dr_cli_say(
+                c, "warning: \"%s\" under \"protect\" matches no database or table of these stores",
+                json_string_value(json_array_get(unmatched, i)));
+        }
     }
     if (c->is_json) {
         return dr_cli_put_json(json_incref(answer), err);

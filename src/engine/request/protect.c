@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Protected names, and the order of the guards. No state. */
-#include "engine/request/parse.h"
+#include "engine/request/protect.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/str.h"
 #include "base/unicode.h"
+#include "base/words.h"
+#include "engine/request/parse.h"
+#include "sql/db/sqldb_url.h"
 
 static const char *const built_in[] = {"admin",   "config",   "local",
                                        "system*", "sqlite_*", "drover_*"};
@@ -21,9 +23,41 @@ static enum dr_code refuse_name(const char *name, const char *pattern, const cha
                    name, pattern, whose);
 }
 
+/* Adds a pattern without the spaces around it, of which pasted text has invisible kinds. */
+static void add_trimmed(json_t *patterns, const char *text, size_t len)
+{
+    static const char *const spaces[] = {" ", "\t", "\n", "\u00a0", "\u200b", "\u202f", "\ufeff"};
+    for (size_t before = 0; len != before;) {
+        before = len;
+        for (size_t i = 0; i < sizeof spaces / sizeof spaces[0]; i++) {
+            const size_t bytes = strlen(spaces[i]);
+            const bool is_first = len >= bytes && dr_starts_with(text, spaces[i]);
+            const bool is_last = len >= bytes && dr_starts_with(text + len - bytes, spaces[i]);
+            text += is_first ? bytes : 0;
+            len -= is_first || is_last ? bytes : 0;
+        }
+    }
+    if (len > 0) {
+        (void)json_array_append_new(patterns, json_stringn_nocheck(text, len));
+    }
+}
+
+json_t *dr_protect_patterns(const struct dr_protect *protect)
+{
+    json_t *patterns = json_array();
+    assert(protect == NULL || protect->count <= DR_PROTECT_MAX);
+    for (uint32_t i = 0; protect != NULL && i < protect->count; i++) {
+        for (const char *at = protect->pattern[i]; *at != '\0'; at += strspn(at, ",")) {
+            add_trimmed(patterns, at, strcspn(at, ","));
+            at += strcspn(at, ",");
+        }
+    }
+    return patterns;
+}
+
 /* A pattern protects a name however the accents of either are encoded, and despite stray spaces
  * around the pattern. */
-static bool is_protected_by(const char *pattern, const char *name)
+bool dr_protect_matches(const char *pattern, const char *name)
 {
     char trimmed[DR_COMPOSED_BYTES];
     char composed_pattern[DR_COMPOSED_BYTES];
@@ -34,58 +68,92 @@ static bool is_protected_by(const char *pattern, const char *name)
                          dr_unicode_compose(name, composed_name));
 }
 
-static enum dr_code guard_configured(const char *name, const struct dr_protect *protect,
-                                     struct dr_err *err)
+static void add_name(json_t *names, const char *catalog, const char *name)
 {
-    const uint32_t count = protect == NULL ? 0 : protect->count;
-    assert(count <= DR_PROTECT_MAX);
-    for (uint32_t i = 0; i < count; i++) {
-        /* A job that names "*" means every name, so any pattern applies. */
-        if (strcmp(name, "*") == 0 || is_protected_by(protect->pattern[i], name)) {
-            return refuse_name(name, protect->pattern[i], "\"protect\" of the configuration", err);
+    (void)json_array_append_new(names, json_string_nocheck(name));
+    if (catalog != NULL) {
+        (void)json_array_append_new(names, json_sprintf("%s.%s", catalog, name));
+    }
+}
+
+void dr_protect_add_names(json_t *names, const char *catalog, const char *database,
+                          const char *table)
+{
+    if (catalog != NULL) {
+        add_name(names, NULL, catalog);
+    }
+    add_name(names, catalog, database);
+    if (table != NULL) {
+        DR_AUTO(free) char *full = dr_asprintf("%s.%s", database, table);
+        add_name(names, catalog, table);
+        add_name(names, catalog, full);
+    }
+}
+
+json_t *dr_protect_names(const struct dr_request *r, const char *catalog)
+{
+    json_t *names = json_array();
+    dr_protect_add_names(names, catalog, r->database, NULL);
+    for (uint32_t i = 0; i < r->collections.count; i++) {
+        dr_protect_add_names(names, catalog, r->database, r->collections.name[i]);
+    }
+    for (uint32_t i = 0; i < r->guarded.count; i++) {
+        add_name(names, catalog, r->guarded.name[i]);
+    }
+    return names;
+}
+
+enum dr_code dr_protect_guard(const struct dr_protect *protect, const json_t *names,
+                              struct dr_err *err)
+{
+    DR_AUTO(json) json_t *patterns = dr_protect_patterns(protect);
+    for (uint32_t i = 0; protect != NULL && i < protect->count; i++) {
+        add_name(patterns, NULL, protect->pattern[i]); /* a name may have a comma */
+    }
+    for (size_t k = 0; k < json_array_size(names); k++) {
+        const char *name = json_string_value(json_array_get(names, k));
+        for (size_t i = 0; i < json_array_size(patterns); i++) {
+            const char *pattern = json_string_value(json_array_get(patterns, i));
+            /* A job that names "*" means every name, so any pattern applies. */
+            if (strcmp(name, "*") == 0 || dr_protect_matches(pattern, name)) {
+                return refuse_name(name, pattern, "\"protect\" of the configuration", err);
+            }
         }
     }
     return DR_OK;
 }
 
-static enum dr_code guard_name(const char *name, const struct dr_protect *protect,
-                               struct dr_err *err)
+static enum dr_code guard_built_in(const char *name, struct dr_err *err)
 {
     for (size_t i = 0; i < BUILT_IN_COUNT; i++) {
         if (dr_glob_match(built_in[i], name)) {
             return refuse_name(name, built_in[i], "built in", err);
         }
     }
-    return guard_configured(name, protect, err);
-}
-
-static enum dr_code guard_collection(const char *database, const char *collection,
-                                     const struct dr_protect *protect, struct dr_err *err)
-{
-    DR_TRY(guard_name(collection, protect, err));
-    char full[2 * DR_REQUEST_NAME_BYTES_MAX + 2];
-    const int length = snprintf(full, sizeof full, "%s.%s", database, collection);
-    assert(length > 0 && (size_t)length < sizeof full); /* both were checked on parsing */
-    (void)length;
-    return guard_name(full, protect, err);
+    return DR_OK;
 }
 
 enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protect *protect,
                               struct dr_err *err)
 {
-    DR_TRY(guard_name(r->database, protect, err));
+    /* Not for the other names: a service or a PostgreSQL database may well be called "admin". */
+    DR_TRY(guard_built_in(r->database, err));
     for (uint32_t i = 0; i < r->collections.count; i++) {
-        DR_TRY(guard_collection(r->database, r->collections.name[i], protect, err));
+        DR_TRY(guard_built_in(r->collections.name[i], err));
     }
-    /* The built-in patterns are names of databases: a service may well be called "admin". */
-    for (uint32_t i = 0; i < r->guarded.count; i++) {
-        DR_TRY(guard_configured(r->guarded.name[i], protect, err));
-    }
+    struct dr_sqldb_url url = {0};
+    const bool is_postgres =
+        dr_sqldb_url_read(r->store_url, &url, NULL) == DR_OK && url.dialect == DR_SQL_POSTGRES;
+    DR_AUTO(json) json_t *names = dr_protect_names(r, is_postgres ? url.database : NULL);
+    dr_sqldb_url_fini(&url);
+    DR_TRY(dr_protect_guard(protect, names, err));
     return r->kind->guard != NULL ? r->kind->guard(r, err) : DR_OK;
 }
 
 bool dr_protect_covers(const struct dr_protect *protect, const char *database, const char *table)
 {
-    return guard_name(database, protect, NULL) != DR_OK ||
-           guard_collection(database, table, protect, NULL) != DR_OK;
+    DR_AUTO(json) json_t *names = json_array();
+    dr_protect_add_names(names, NULL, database, table);
+    return guard_built_in(database, NULL) != DR_OK || guard_built_in(table, NULL) != DR_OK ||
+           dr_protect_guard(protect, names, NULL) != DR_OK;
 }
