@@ -6,6 +6,7 @@
 
 #include "base/csv.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "data/warning.h"
 #include "sql/select/select_private.h"
 
@@ -183,11 +184,9 @@ static enum dr_code add_row(struct csv *c, bool has_header, struct dr_err *err)
     return is_empty || is_repeated ? DR_OK : selection_list_add(l, cell, "line", c->row.line, err);
 }
 
-enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err)
+static enum dr_code read_rows(struct selection_list *l, const char *clean, struct dr_err *err)
 {
-    char *clean = NULL;
     char separators[] = DR_CSV_SEPARATORS;
-    DR_TRY(dr_text_decode("list of keys", text, strlen(text), &clean, err));
     struct csv start = {.list = l, .row = dr_csv_begin(clean, separators)};
     for (uint32_t k = 0; k < l->parts; k++) {
         start.position[k] = given_position(l, k) > 0 ? given_position(l, k) - 1 : k;
@@ -204,6 +203,84 @@ enum dr_code selection_csv_read(struct selection_list *l, const char *text, stru
                      c.row.line);
     }
     dr_str_fini(&c.row.cells);
-    dr_free(clean);
     return rc;
+}
+
+/* ---- lists that are not CSV; what is not a key is blanked, so lines keep their numbers ---- */
+
+static char *next_line(char *line)
+{
+    line += strcspn(line, "\n");
+    return line + (*line != '\0');
+}
+
+/* "----+----" */
+static bool is_rule(const char *line)
+{
+    return strspn(line, "-+ ") == strcspn(line, "\n") && strspn(line, "-+") >= 2;
+}
+
+/* "(3 rows)" or "3 rows in set (0.01 sec)" */
+static bool is_footer(const char *line)
+{
+    const char *number = line + (*line == '(');
+    const char *after = number + strspn(number, "0123456789");
+    return after > number && dr_starts_with(after, " row") &&
+           after[strcspn(after, "\n") - 1] == ')';
+}
+
+/* The tables that psql, mysql and sqlite3 print. */
+static void blank_frame(char *text)
+{
+    for (char *line = text; *line != '\0'; line = next_line(line)) {
+        if (is_rule(line) || is_footer(line)) {
+            memset(line, ' ', strcspn(line, "\n"));
+        }
+    }
+}
+
+static void blank_comments(char *text)
+{
+    for (char *line = text; *line != '\0'; line = next_line(line)) {
+        char *sign = line + strcspn(line, "#\"|\n");
+        if (*sign == '#' && (sign == line || isblank((unsigned char)sign[-1]))) {
+            memset(sign, ' ', strcspn(sign, "\n"));
+        }
+    }
+}
+
+/* "17, 23, 1042". Without the spaces it could be one number, or one row of an export. */
+static void split_only_line(char *text)
+{
+    char *line = text + strspn(text, " \n");
+    const char *rest = next_line(line);
+    while (rest[strspn(rest, " \n")] == '\0' && (line = strstr(line, ", ")) != NULL) {
+        *line = '\n';
+    }
+}
+
+/* A key may contain # or a comma, so they get their other meaning only where CSV fails. */
+enum dr_code selection_csv_read(struct selection_list *l, const char *text, struct dr_err *err)
+{
+    DR_AUTO(free) char *clean = NULL;
+    DR_TRY(dr_text_decode("list of keys", text, strlen(text), &clean, err));
+    const bool is_text = dr_sql_key_doubt(l->table, l->column[0], "#") == NULL;
+    if (!is_text || (*clean == '+' && is_rule(clean)) ||
+        (*clean == ' ' && is_rule(next_line(clean)))) {
+        blank_frame(clean);
+    }
+    const enum dr_code rc = read_rows(l, clean, err);
+    if (rc != DR_INPUT || is_text) {
+        return rc;
+    }
+    blank_comments(clean);
+    if (clean[strspn(clean, " \t\n")] == '\0' && isdigit((unsigned char)text[1])) {
+        return rc; /* every id is written as #17 */
+    }
+    if (l->parts == 1 && l->heading[0] == NULL) {
+        split_only_line(clean);
+    }
+    dr_err_clear(err);
+    l->literal_count = l->long_count = l->round_count = 0;
+    return read_rows(l, clean, err);
 }
