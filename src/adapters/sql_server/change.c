@@ -283,9 +283,10 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
 }
 
 /* Locked rows can get no new children. This must be a statement of its own, so that it sees every
- * child that was committed before the lock. */
-static enum dr_code spare_referenced(struct sql_store_change *c, const uint64_t *pick,
-                                     uint64_t count, uint64_t *locked, struct dr_err *err)
+ * write that was committed before the lock. */
+static enum dr_code spare_unless(struct sql_store_change *c, enum condition condition,
+                                 const uint64_t *pick, uint64_t count, uint64_t *locked,
+                                 struct dr_err *err)
 {
     uint64_t found = 0;
     for (uint64_t i = 0; i < count; i++) {
@@ -295,7 +296,7 @@ static enum dr_code spare_referenced(struct sql_store_change *c, const uint64_t 
         }
     }
     enum dr_code rc =
-        found == 0 ? DR_OK : mark_rest(c, locked, found, UNREFERENCED_ROW, SQL_STORE_SAME, err);
+        found == 0 ? DR_OK : mark_rest(c, locked, found, condition, SQL_STORE_SAME, err);
     for (uint64_t i = 0; i < found; i++) {
         c->state[locked[i]] =
             c->state[locked[i]] == SQL_STORE_SAME ? SQL_STORE_SAME : SQL_STORE_CHANGED;
@@ -315,7 +316,10 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
         uint64_t some = count - from < each ? count - from : each;
         DR_TRY(look_at_some(c, pick + from, some, look, left, err));
         if (look == SQL_STORE_LOOK_LOCK && c->walk.checks_references) {
-            DR_TRY(spare_referenced(c, pick + from, some, left, err));
+            DR_TRY(spare_unless(c, UNREFERENCED_ROW, pick + from, some, left, err));
+        }
+        if (look == SQL_STORE_LOOK_LOCK && c->walk.spec.reads_other_rows) {
+            DR_TRY(spare_unless(c, SELECTED_ROW, pick + from, some, left, err));
         }
     }
     return DR_OK;

@@ -227,14 +227,20 @@ void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script
                 c->table->from);
 }
 
-/* Whether the batch may be deleted before it is compared. Rows without values must be asked for
- * the selection, and InnoDB would lock what its subquery reads. */
+/* Whether comparing the rows cannot show that they are still selected. */
+static bool asks_selection(const struct sql_store_change *c)
+{
+    return !c->has_values || c->walk.spec.reads_other_rows;
+}
+
+/* Whether the batch may be deleted before it is compared. InnoDB would lock what a subquery of the
+ * selection reads. */
 static bool may_delete_first(const struct sql_store_change *c)
 {
     return sql_store_can_delete_first(c->store, c->table) &&
            (is_span(c) ||
             (is_plain_batch(c) && !dr_sql_table_fires(c->table->described, DR_SQL_ON_DELETE) &&
-             (c->has_values || c->store->is_pg || !sql_store_has_subquery(&c->walk))));
+             (!asks_selection(c) || c->store->is_pg || !sql_store_has_subquery(&c->walk))));
 }
 
 /* Deletes the batch and looks at what came back. Rows that others hold end the statement at once,
@@ -245,7 +251,7 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     const bool is_range = is_span(c);
     const uint64_t each = is_range ? count : sql_store_keys_each(c);
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    q.zone = is_range || !c->has_values ? c->walk.spec.zone : NULL;
+    q.zone = is_range || asks_selection(c) ? c->walk.spec.zone : NULL;
     c->strangers = 0;
     /* Where this is the only way to delete, it waits longer. */
     DR_TRY(sql_store_limit_lock_waits(c->store, sql_store_lock_obstacle(c->table) == NULL, err));
@@ -259,7 +265,7 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
             sql_store_add_and(&q, &is_first);
             sql_store_add_keys(&q, c->table, c->key, c->sorted, from, upto);
         }
-        if (!is_range && !c->has_values) {
+        if (!is_range && asks_selection(c)) {
             sql_store_add_selection(&q, &c->walk, &is_first);
         }
         sql_store_add_delete_order(&q, c->table, upto - from + 1); /* one extra reveals a new row */

@@ -18,7 +18,8 @@ static bool can_check(const struct sql_store_walk *w, const struct sql_store_chi
     if (w->spec.where == NULL) {
         return w->filter != NULL || w->table->legal.holds != NULL;
     }
-    return !child->is_self || !dr_sql_reads_table(w->spec.where, w->table->name);
+    return !child->is_self || w->spec.is_fixed ||
+           !dr_sql_reads_table(w->spec.where, w->table->name);
 }
 
 void sql_store_plan_references(struct sql_store_walk *w)

@@ -205,14 +205,19 @@ static enum dr_code delete_one(struct change *c, const struct sqlite_statement *
     return DR_OK;
 }
 
-/* Finds the items that are not referenced. *out stays NULL if no foreign key has to be checked. */
-static enum dr_code find_unreferenced(struct change *c, bool **out, struct dr_err *err)
+/* Finds the items that no other row keeps, by a foreign key or by the expression. *out stays NULL
+ * if neither has to be checked. */
+static enum dr_code find_free(struct change *c, bool **out, struct dr_err *err)
 {
     struct dr_purge_spec spec;
     DR_TRY(sqlite_spec_parse(c->range->spec, c->sql.arena, &spec, err));
     struct sqlite_walk w = {.table = c->table, .where = spec.where};
     sqlite_plan_references(&w, c->range->filter != NULL, c->sql.arena);
-    return w.references.none == NULL ? DR_OK : find_meeting(c, w.references.none, out, err);
+    const char *test = c->range->mask != NULL ? NULL : w.references.none;
+    if (spec.reads_other_rows) {
+        test = dr_sql_format(&c->sql, "(%s) AND (%s)", spec.where, test != NULL ? test : "1");
+    }
+    return test == NULL ? DR_OK : find_meeting(c, test, out, err);
 }
 
 static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
@@ -221,8 +226,8 @@ static enum dr_code erase_carefully(struct change *c, struct dr_err *err)
     bool *is_free = NULL;
     const bool is_mask = c->range->mask != NULL;
     DR_TRY(plan_selection(c, err));
+    DR_TRY(find_free(c, &is_free, err));
     if (!is_mask) {
-        DR_TRY(find_unreferenced(c, &is_free, err));
         one = prepare_delete(c);
         DR_TRY(c->sql.rc);
     }

@@ -158,6 +158,7 @@ static enum dr_code plan_spec(const struct dr_range *r, struct dr_arena *a, stru
         DR_TRY(add_key(w, spec.key[i], err));
     }
     w->where = spec.where;
+    w->is_fixed = spec.is_fixed;
     w->last = spec.last;
     w->key_count = w->ref_count;
     uint32_t own = 0; /* the table's own key is walked in its own collation */

@@ -229,6 +229,7 @@ struct sqlite_walk {
     struct sqlite_ref *ref;
     int hashed_column;    /* the field whose hash is stored, -1 */
     const char *where;    /* an expression that a person wrote, or NULL */
+    bool is_fixed;        /* as in its dr_purge_spec */
     struct dr_bound last; /* the walk ends with rows that begin with this; parts 0: open */
     struct sqlite_references references;
 };

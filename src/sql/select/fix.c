@@ -12,7 +12,7 @@
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
-enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024 };
+enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024, COSTLY_KEYS_MAX = 500 };
 
 struct fixing {
     struct dr_sqldb *db;
@@ -20,6 +20,7 @@ struct fixing {
     struct dr_sql_table *table;
     struct dr_arena *arena, *scratch;
     struct dr_spool *slices;
+    struct dr_spool *keys; /* takes their place at first if there are costly terms; or NULL */
     struct dr_sql_fixed *fixed;
     struct selection_verdict verdict;
     struct selection_list list;
@@ -105,6 +106,10 @@ static enum dr_code check_conversions(struct fixing *x, struct dr_err *err)
     if (dr_sqldb_info(x->db)->is_mysql) {
         x->verdict.why = "the expression converts texts";
         dr_str_clear(&x->verdict.asked_again);
+        x->verdict.costly_count = 0;
+        if (dr_sql_has_name(x->selection->where, "select")) {
+            x->verdict.unchecked = "converts texts";
+        }
         for (uint32_t i = 0; i < x->table->column_count; i++) {
             x->verdict.is_watched[i] |=
                 dr_sql_has_name(x->selection->where, x->table->column[i].name);
@@ -214,8 +219,9 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
     if (x->slice.count == 0) {
         return DR_OK;
     }
-    DR_TRY(take_condition(x, &x->slice, dr_str_text(&x->verdict.asked_again), &text, err));
-    return dr_spool_add(x->slices, text, err);
+    const char *further = x->keys != NULL ? "" : dr_str_text(&x->verdict.asked_again);
+    DR_TRY(take_condition(x, &x->slice, further, &text, err));
+    return dr_spool_add(x->keys != NULL ? x->keys : x->slices, text, err);
 }
 
 static bool put_seen(uint64_t *slot, size_t room, uint64_t hash)
@@ -302,7 +308,9 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
         literal[k] = k == 0 ? x->literals.data : strchr(literal[k - 1], '\0') + 1;
     }
     selection_slice_add(&x->slice, literal);
-    return selection_slice_is_full(&x->slice) ? end_slice(x, err) : DR_OK;
+    const bool is_full = selection_slice_is_full(&x->slice) ||
+                         (x->keys != NULL && x->slice.count >= COSTLY_KEYS_MAX);
+    return is_full ? end_slice(x, err) : DR_OK;
 }
 
 static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
@@ -454,9 +462,25 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
 {
     DR_TRY(find_lookup(x, err));
     choose_names(x);
+    for (size_t i = 0; x->keys == NULL && i < x->verdict.costly_count; i++) {
+        if (x->verdict.costly[i].is_proven || x->verdict.has_new_rows != NULL) {
+            x->keys = dr_spool_create();
+        }
+    }
     DR_TRY(selection_enter_zone(x->db, x->selection->zone, x->arena, err));
     DR_TRY(x->selection->list != NULL ? collect_listed(x, err)
                                       : collect(x, x->selection->where, err));
+    if (x->keys != NULL) {
+        dr_sqldb_rollback(x->db); /* a trial may fail */
+        DR_TRY(selection_ask_again(x->db, x->table, x->selection->zone, x->keys, &x->verdict,
+                                   x->slices, err));
+    }
+    if (x->verdict.unchecked != NULL) {
+        dr_warn(x->selection->warnings, DR_WARN_NOT_CHECKED_AGAIN,
+                "the condition %s and cannot be fully checked again, so a row that "
+                "stops matching during the run may still go",
+                x->verdict.unchecked);
+    }
     if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
         DR_TRY(check_twins(x, err));
     }
@@ -478,13 +502,14 @@ static enum dr_code rank(struct fixing *x, struct dr_err *err)
                                                         dr_sqldb_info(x->db)->is_mysql};
     x->verdict.why = "the newest rows are kept";
     DR_TRY(selection_ranking_find(s, &x->ranking, err));
+    selection_ranking_advise(&x->ranking, s->warnings);
     /* MySQL looks a TIMESTAMP up by its local time, so no batch finds such a parent's cutoff. */
     for (uint32_t i = 0; x->ranking.is_mysql && s->zone != NULL && i < x->ranking.by; i++) {
         if (strcmp(x->ranking.part[i]->base_type, "timestamp") == 0 && !strchr("+-", *s->zone)) {
-            dr_warn(x->selection->warnings, DR_WARN_ITEMS_STAY,
-                    "a parent's TIMESTAMP may lie in the hour that the clock repeats, and its rows "
-                    "then stay; to reach them, write the job's times in UTC and add "
-                    "--where-timezone UTC");
+            dr_warn(
+                x->selection->warnings, DR_WARN_ITEMS_STAY,
+                "rows stay if their parent's TIMESTAMP lies in a repeated hour; --where-timezone "
+                "UTC reaches them, but changes what --where selects");
         }
     }
     return DR_OK;
@@ -547,6 +572,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
         dr_str_fini(texts[i]);
     }
     selection_slice_fini(&x.slice);
+    dr_spool_destroy(x.keys);
     dr_free(x.seen);
     dr_free(x.list.literal);
     dr_free(x.verdict.is_watched);

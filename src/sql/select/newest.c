@@ -9,6 +9,7 @@
 
 #include "base/words.h"
 #include "data/consent.h"
+#include "data/warning.h"
 #include "sql/select/select_private.h"
 
 /* Puts the parent's columns in the order of an index that continues with `by`, if there is one. */
@@ -70,6 +71,29 @@ enum dr_code selection_ranking_find(const struct dr_sql_selection *s, struct sel
                             "%s: no index begins with %s, so the table would be read again for "
                             "every row; create an index, or set \"allow_scan\": true",
                             t->name, r->part[0]->name);
+}
+
+void selection_ranking_advise(const struct selection_ranking *r, struct dr_warnings *warnings)
+{
+    const struct dr_sql_table *t = r->table;
+    struct selection_ranking tried = *r;
+    for (uint32_t i = 0; !tried.is_in_index && i < t->index_count; i++) {
+        follow_index(&tried, &t->index[i]);
+    }
+    /* Outside PostgreSQL, every index ends with the key. */
+    const bool is_implied = t->dialect != DR_SQL_POSTGRES && r->by <= 1 &&
+                            r->part[r->by] == r->part[r->by + 1] &&
+                            selection_leads_index(t, r->part[0]);
+    if (tried.is_in_index || is_implied) {
+        return;
+    }
+    DR_AUTO(str) struct dr_str names = {0};
+    for (uint32_t i = 0; i <= r->by; i++) {
+        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", r->part[i]->name);
+    }
+    dr_warn(warnings, DR_WARN_NEEDS_INDEX,
+            "keep_newest sorts rows again for each batch; an index on %s (%s) avoids that", t->name,
+            names.data);
 }
 
 static void add_parts(const struct selection_ranking *r, uint32_t from, uint32_t upto,

@@ -80,6 +80,18 @@ static enum dr_code read_where(const json_t *object, const char *key, bool is_po
     return dr_sql_check_where(key, where, is_postgres, err);
 }
 
+/* The text may be a client's, whose comments and quotes have not been checked. */
+static bool has_select(const char *text)
+{
+    for (const char *at = text; (at = strcasestr(at, "select")) != NULL; at++) {
+        if (at > text && !dr_sql_is_name_byte(at[-1]) &&
+            !dr_sql_is_name_byte(at[strlen("select")])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Without a moment, the expression is that of a survey, or was checked and stored by version 0.1.
  */
 static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, struct dr_arena *a,
@@ -92,7 +104,7 @@ static enum dr_code read_expression(const json_t *job, enum dr_dialect dialect, 
     const bool is_ranked = json_object_get(job, "keep_newest") != NULL;
     const char *asked = out->is_slice ? dr_json_get_text(job, "slice") : written;
     out->is_fixed = out->is_slice && !is_ranked;
-    out->reads_other_rows = !is_ranked && asked != NULL && strcasestr(asked, "select") != NULL;
+    out->reads_other_rows = !is_ranked && asked != NULL && has_select(asked);
     if (out->is_slice) {
         return read_where(job, "slice", is_postgres, a, &out->where, err);
     }

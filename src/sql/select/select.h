@@ -95,9 +95,6 @@ struct dr_sql_selection {
     /* What else the purge changes. Names are bare, and each may be NULL. */
     const json_t *other_tables;
     const json_t *reset_columns; /* [TABLE, COLUMN] for each ON DELETE SET NULL or SET DEFAULT */
-    /* {TABLE: [COLUMN, KEY]}: those other tables whose rows go only together with the one selected
-     * row whose column KEY their COLUMN refers to. May be NULL. */
-    const json_t *own_children;
     /* The links along which rows are deleted or reset, or NULL: [{"child", "parent", "from":
      * [COLUMN], "to": [COLUMN], "deletes", "is_unique": a child has one parent by it, "quoted": the
      * child as SQL, "serial": its key as SQL if that is one integer}]. */
@@ -124,7 +121,6 @@ struct dr_sql_fixed {
     const char *watched;      /* columns whose change spares a row, or NULL */
     bool has_key;             /* the slices name rows by a key, or by SQLite's rowid */
     const char *key[DR_KEY_PARTS_MAX + 1]; /* the key's columns; ends with NULL */
-    const char *index_advice;              /* for keep_newest, or NULL */
 };
 
 /* Fixes the keys if there is a list, or if the expression could select other rows while the purge

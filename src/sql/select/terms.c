@@ -5,12 +5,16 @@
 #include <string.h>
 #include <strings.h>
 #include <text/sql/select/mariadb_doubts.sql.h>
+#include <text/sql/select/mariadb_view.sql.h>
+#include <text/sql/select/mysql_view.sql.h>
 #include <text/sql/select/postgres_doubts.sql.h>
 #include <text/sql/select/sqlite_doubts.sql.h>
 
+#include "base/array.h"
+#include "sql/db/script.h"
 #include "sql/select/select_private.h"
 
-enum { NESTING_MAX = 16 };
+enum { VIEWS_MAX = 16 };
 
 /* MariaDB's catalog does not list built-in or loaded functions. Types stand here for CAST. */
 static const char steady_functions[] =
@@ -27,20 +31,19 @@ static const char steady_functions[] =
     "replace reverse right round row rpad rtrim second sha1 sha2 sign sqrt str_to_date strcmp "
     "subdate substr substring substring_index subtime sum time time_to_sec timediff timestamp "
     "timestampadd timestampdiff to_days to_seconds trim truncate ucase unhex unix_timestamp upper "
-    "uuid_to_bin week weekday year yearweek";
+    "uuid_to_bin week weekday year yearweek "
+    /* Windows are judged by themselves, and only a view can still read the clock. */
+    "over row_number rank dense_rank lag lead first_value last_value lateral "
+    "now curdate current_timestamp utc_date utc_timestamp";
 
 struct judge {
     const struct dr_sql_selection *selection;
     const struct dr_sql_table *table;
     struct dr_arena *arena;
+    const char *text; /* the expression, followed by the definitions of its views */
     struct selection_tokens tokens;
     json_t *doubts; /* lists of names by what they are, as the .sql files give them */
     struct selection_verdict *verdict;
-};
-
-/* Tokens `from` to `upto` - 1. */
-struct term {
-    long from, upto;
 };
 
 static bool is_at(const struct judge *j, long i, const char *words)
@@ -64,7 +67,7 @@ static bool is_doubted(const struct judge *j, const char *what, long i)
 }
 
 /* How many of the term's tokens are one of the keywords. */
-static long count_words(const struct judge *j, struct term t, const char *words)
+static long count_words(const struct judge *j, struct span t, const char *words)
 {
     long count = 0;
     for (long i = t.from; i < t.upto; i++) {
@@ -73,21 +76,13 @@ static long count_words(const struct judge *j, struct term t, const char *words)
     return count;
 }
 
-/* The first of them outside of parentheses, or t.upto. */
-static long find_outer(const struct judge *j, struct term t, const char *words)
-{
-    long i = t.from;
-    while (i < t.upto && (!is_at(j, i, words) || is_at(j, i - 1, "."))) {
-        i = (is_at(j, i, "(") ? j->tokens.partner[i] : i) + 1;
-    }
-    return i < t.upto ? i : t.upto;
-}
-
 /* ---- what a token may stand for ---- */
 
 static bool is_unsteady_call(const struct judge *j, long i)
 {
-    const bool is_call = is_at(j, i + 1, "(") && selection_is_word(j->tokens.at[i]);
+    const bool is_call = is_at(j, i + 1, "(") && selection_is_word(j->tokens.at[i]) &&
+                         !(is_at(j, j->tokens.partner[i + 1] + 1, "as") && /* WITH a(b) AS (...) */
+                           is_at(j, j->tokens.partner[i + 1] + 2, "("));
     switch (j->table->dialect) {
     case DR_SQL_POSTGRES: /* t.f is f(t) */
         return (is_call || is_at(j, i - 1, ".")) && is_doubted(j, "function", i);
@@ -115,26 +110,43 @@ static bool has_unsteady_operator(const struct judge *j, long i)
     return false;
 }
 
-/* A column that the purge may set to NULL: of its own table, or of any in a subquery. */
-static bool is_reset(const struct judge *j, long i, bool is_query)
+/* A column that the purge may set to NULL: of its own table, or of any in a subquery. A proof
+ * looks after a child's only link itself. */
+static bool is_reset(const struct judge *j, long i, bool is_query, bool is_proof)
 {
     for (size_t k = 0; k < json_array_size(j->selection->reset_columns); k++) {
         const json_t *pair = json_array_get(j->selection->reset_columns, k);
         const char *table = json_string_value(json_array_get(pair, 0));
-        if (selection_is_name(j->tokens.at[i], json_string_value(json_array_get(pair, 1))) &&
-            (strcasecmp(table, j->table->name) == 0 ||
-             (is_query && dr_sql_has_name(j->selection->where, table)))) {
+        if (!selection_is_name(j->tokens.at[i], json_string_value(json_array_get(pair, 1)))) {
+            continue;
+        }
+        const json_t *link =
+            selection_only_link(j->selection->links, (struct dr_sql_token){table, strlen(table)});
+        const bool is_tied = is_proof && link != NULL && !dr_json_get_flag(link, "deletes");
+        if (strcasecmp(table, j->table->name) == 0 ||
+            (is_query && !is_tied && dr_sql_has_name(j->text, table))) {
             return true;
         }
     }
     return false;
 }
 
-static bool has_subquery(const struct judge *j, struct term t)
+/* SQLite's "a IN t". */
+static bool is_in_table(const struct judge *j, long i)
+{
+    return j->table->dialect == DR_SQL_SQLITE && is_at(j, i, "in") && !is_at(j, i + 1, "(");
+}
+
+static bool is_unsteady(const struct judge *j, long i)
+{
+    return is_unsteady_call(j, i) || has_unsteady_operator(j, i) ||
+           (j->table->dialect == DR_SQL_POSTGRES && is_at(j, i, "ctid"));
+}
+
+static bool has_subquery(const struct judge *j, struct span t)
 {
     for (long i = t.from; i < t.upto; i++) {
-        if (is_at(j, i, "select table") ||
-            (j->table->dialect == DR_SQL_SQLITE && is_at(j, i, "in") && !is_at(j, i + 1, "("))) {
+        if (is_at(j, i, "select table") || is_in_table(j, i)) {
             return true;
         }
     }
@@ -167,21 +179,22 @@ static bool may_shrink(const struct judge *j, long i)
     return !is_at(j, i + 1, ".") && (selection_is_name(j->tokens.at[i], j->table->name) ||
                                      is_listed(s->other_tables, j->tokens.at[i]) ||
                                      (is_part_purged && is_doubted(j, "part", i)) ||
-                                     (runs_triggers && is_at(j, i - 1, "from table in") &&
+                                     (runs_triggers && is_at(j, i - 1, "from join table in") &&
                                       selection_is_word(j->tokens.at[i])));
 }
 
 /* ---- terms that the purge cannot make false ---- */
 
 /* NOT EXISTS (SELECT ...) or a NOT IN (SELECT b ...), with a subquery that only filters. */
-static bool stays_true(const struct judge *j, struct term t)
+static bool stays_true(const struct judge *j, struct span t)
 {
     const long open = j->tokens.partner[t.upto - 1];
-    const struct term query = {open + 1, t.upto - 1};
+    const struct span query = {open + 1, t.upto - 1};
     if (!is_at(j, open, "(") || count_words(j, t, "select") != 1 ||
         !is_at(j, query.from, "select") ||
         count_words(j, query, "group having left right full except table") > 0 ||
-        count_words(j, (struct term){query.from, find_outer(j, query, "from")}, "(") > 0) {
+        count_words(j, (struct span){query.from, selection_find_outer(&j->tokens, query, "from")},
+                    "(") > 0) {
         return false;
     }
     if (is_at(j, open - 1, "exists")) {
@@ -191,88 +204,102 @@ static bool stays_true(const struct judge *j, struct term t)
            (open - 3 == t.from || (open - 5 == t.from && is_at(j, t.from + 1, ".")));
 }
 
-/* Whether TABLE.KEY stands at `key`, and COLUMN or ALIAS.COLUMN on the other side of the = at `i`,
- * with nothing else up to the next AND. */
-static bool is_join_at(const struct judge *j, long i, const json_t *link)
+/* Whether the job is a mask, and changes nothing that the expression names. */
+static bool masks_other_columns(const struct judge *j)
 {
-    const struct dr_sql_token *at = j->tokens.at;
-    const long left = i - (is_at(j, i - 2, ".") ? 3 : 1);
-    const long right = i + (is_at(j, i + 2, ".") ? 3 : 1);
-    const char *column = json_string_value(json_array_get(link, 0));
-    const char *key = json_string_value(json_array_get(link, 1));
-    const bool is_left_ours = left < i - 1 && selection_is_name(at[left], j->table->name);
-    const bool is_right_ours = right > i + 1 && selection_is_name(at[i + 1], j->table->name);
-    return is_left_ours != is_right_ours && is_at(j, left - 1, "where and") &&
-           is_at(j, right + 1, ") and order") &&
-           selection_is_name(at[is_left_ours ? i - 1 : right], key) &&
-           selection_is_name(at[is_left_ours ? right : i - 1], column);
+    const char *mask = j->selection->mask;
+    bool is_apart = mask != NULL && !dr_sql_table_fires(j->table, DR_SQL_ON_UPDATE);
+    for (uint32_t i = 0; is_apart && i < j->table->column_count; i++) {
+        const struct dr_sql_column *c = &j->table->column[i];
+        is_apart = !dr_sql_has_name(j->text, c->name) ||
+                   !(c->is_generated || c->is_stamped || dr_sql_has_name(mask, c->name));
+    }
+    return is_apart;
 }
 
-/* The term's one subquery reads only the row's own children, which go together with the row. */
-static bool reads_own_children(const struct judge *j, struct term t)
+static void assign_roles(const struct judge *j, struct selection_role *role)
 {
-    long first = t.from;
-    while (first < t.upto && !is_at(j, first, "select")) {
-        first++;
+    const bool is_apart = masks_other_columns(j);
+    for (long i = 0; i < j->tokens.count; i++) {
+        role[i].is_unsteady = is_unsteady(j, i) || is_reset(j, i, true, true) || is_in_table(j, i);
+        role[i].changes = !is_apart && may_shrink(j, i);
+        role[i].is_opaque = is_opaque(j, i) || (is_at(j, i - 1, ".") && is_opaque(j, i - 2));
     }
-    if (count_words(j, t, "select table") != 1 || !is_at(j, first - 1, "(") || first == t.from) {
-        return false;
-    }
-    const struct term query = {first, j->tokens.partner[first - 1]};
-    const long from = find_outer(j, query, "from");
-    const long where = find_outer(j, query, "where");
-    const char *child = NULL;
-    const json_t *link = NULL;
-    if (where - from < 2 || where - from > 4 || is_at(j, from + 2, ", . (") ||
-        find_outer(j, query, "or xor | case between union except intersect") < query.upto) {
-        return false;
-    }
-    json_object_foreach((json_t *)j->selection->own_children, child, link)
-    {
-        for (long i = where; selection_is_name(j->tokens.at[from + 1], child) && i < query.upto;) {
-            i = find_outer(j, (struct term){i + 1, query.upto}, "=");
-            if (i < query.upto && is_join_at(j, i, link)) {
-                return true;
-            }
-        }
-    }
-    return false;
 }
 
 /* ---- terms ---- */
 
-static void note_why(struct judge *j, const char *what, long i)
+void selection_note_asked(struct selection_verdict *v, struct span term)
 {
-    const struct dr_sql_token t = j->tokens.at[i];
-    if (j->verdict->why == NULL) {
-        j->verdict->why = dr_arena_printf(j->arena, "%s %.*s", what, (int)t.len, t.at);
-    }
+    dr_str_add(&v->asked_again, v->asked_again.len > 0 ? " AND (" : "(");
+    selection_add_span(&v->tokens, term, &v->asked_again);
+    dr_str_addc(&v->asked_again, ')');
 }
 
-/* Whether the term may be asked again when its row is deleted. */
-static bool may_ask_again(struct judge *j, struct term t)
+/* Chance, variables and the row's own columns do not depend on what others write elsewhere. */
+static bool may_read_rows(const struct judge *j, struct span t)
 {
-    const bool is_query = has_subquery(j, t);
-    long shrinking = -1;
+    bool may_read = has_subquery(j, t);
     for (long i = t.from; i < t.upto; i++) {
-        if (is_unsteady_call(j, i) || has_unsteady_operator(j, i) || is_reset(j, i, is_query) ||
-            (is_query && is_opaque(j, i)) ||
-            (j->table->dialect == DR_SQL_POSTGRES && is_at(j, i, "ctid"))) {
-            note_why(j, "the expression uses", i);
-            return false;
-        }
-        shrinking = shrinking < 0 && is_query && may_shrink(j, i) ? i : shrinking;
+        may_read |= is_unsteady(j, i) && !is_at(j, i - 1, "@") &&
+                    !is_at(j, i, "ctid rand random randomblob sleep pg_sleep uuid gen_random_uuid");
     }
-    if (shrinking < 0) {
+    return may_read;
+}
+
+/* For a term that the purge or chance seems able to change. True if it is simply asked again. */
+static bool prove(struct judge *j, struct span t, bool may_stay_true, const char *doubt)
+{
+    struct selection_verdict *v = j->verdict;
+    /* Without a key MySQL would have to read the table in its own DELETE, which it refuses. */
+    const bool may_ask = j->table->key.count > 0 || j->table->dialect != DR_SQL_MARIADB;
+    if (may_ask && may_stay_true && stays_true(j, t)) {
         return true;
     }
-    note_why(j, "the expression reads", shrinking);
-    /* Without a key MySQL would have to read the table in its own DELETE, which it refuses. */
-    return (j->table->key.count > 0 || j->table->dialect != DR_SQL_MARIADB) &&
-           (stays_true(j, t) || reads_own_children(j, t));
+    struct selection_proof p = {.table = j->table,
+                                .links = j->selection->links,
+                                .tokens = &j->tokens,
+                                .role = v->role,
+                                .arena = j->arena,
+                                .is_grouped = v->is_grouped};
+    selection_prove(&p, t);
+    const bool is_proven = may_ask && !p.is_unknown && !p.reads_others;
+    if (is_proven && !p.may_be_slow) {
+        return true;
+    }
+    const bool is_tried = j->table->key.count > 0 || j->table->dialect == DR_SQL_SQLITE;
+    if (is_tried) {
+        DR_ARRAY_GROW_IN(j->arena, v->costly, v->costly_count, v->costly_room);
+        v->costly[v->costly_count++] = (struct selection_costly){t, !p.is_unknown, is_proven};
+    }
+    v->unchecked = v->unchecked == NULL && !(is_proven && is_tried) ? doubt : v->unchecked;
+    return false;
 }
 
-static void judge_term(struct judge *j, struct term t)
+/* Whether the term may be asked again as it stands when its row is deleted. */
+static bool may_ask_again(struct judge *j, struct span t)
+{
+    const bool is_query = has_subquery(j, t);
+    long used = -1, read = -1;
+    for (long i = t.from; used < 0 && i < t.upto; i++) {
+        if (is_unsteady(j, i) || is_reset(j, i, is_query, false) || (is_query && is_opaque(j, i))) {
+            used = i;
+        }
+        read = read < 0 && is_query && may_shrink(j, i) ? i : read;
+    }
+    if (used < 0 && read < 0) {
+        return true;
+    }
+    const struct dr_sql_token word = j->tokens.at[used < 0 ? read : used];
+    const char *doubt =
+        dr_arena_printf(j->arena, "%s %.*s", used < 0 ? "reads" : "uses", (int)word.len, word.at);
+    if (j->verdict->why == NULL) {
+        j->verdict->why = dr_arena_printf(j->arena, "the expression %s", doubt);
+    }
+    return may_read_rows(j, t) && prove(j, t, used < 0, doubt);
+}
+
+static void judge_term(struct judge *j, struct span t)
 {
     struct selection_verdict *v = j->verdict;
     const struct dr_sql_token *at = j->tokens.at;
@@ -287,47 +314,13 @@ static void judge_term(struct judge *j, struct term t)
             const struct dr_sql_column *c = &j->table->column[k];
             if (selection_is_name(at[i], c->name)) {
                 has_text = has_text || c->logical == DR_LOGICAL_TEXT;
-                v->is_watched[k] |= !is_asked_again && !is_reset(j, i, false);
+                v->is_watched[k] |= !is_asked_again && !is_reset(j, i, false, false);
             }
         }
     }
     v->may_convert = v->may_convert || (has_text && (has_other || t.upto - t.from <= 2));
     if (is_asked_again) {
-        const char *end = at[t.upto - 1].at + at[t.upto - 1].len;
-        dr_str_addf(&v->asked_again, "%s(%.*s)", v->asked_again.len > 0 ? " AND " : "",
-                    (int)(end - at[t.from].at), at[t.from].at);
-    }
-}
-
-/* With OR, CASE or brackets outside of parentheses, the whole is one term. */
-static void judge_terms(struct judge *j, struct term all, int nesting)
-{
-    const bool is_mariadb = j->table->dialect == DR_SQL_MARIADB;
-    if (all.from >= all.upto) {
-        return;
-    }
-    if (nesting == NESTING_MAX ||
-        find_outer(j, all, is_mariadb ? "or xor | case select" : "or case select [") < all.upto) {
-        judge_term(j, all);
-        return;
-    }
-    long at = find_outer(j, all, "and between");
-    if (at == all.upto && j->tokens.partner[all.from] == all.upto - 1 && is_at(j, all.from, "(")) {
-        judge_terms(j, (struct term){all.from + 1, all.upto - 1}, nesting + 1);
-        return;
-    }
-    for (long from = all.from, betweens = 0;;
-         at = find_outer(j, (struct term){at + 1, all.upto}, "and between")) {
-        if (at < all.upto && (is_at(j, at, "between") || betweens > 0)) {
-            betweens += is_at(j, at, "between") ? 1 : -1;
-            continue;
-        }
-        judge_terms(j, (struct term){from, at},
-                    from == all.from && at == all.upto ? NESTING_MAX : nesting + 1);
-        if (at == all.upto) {
-            return;
-        }
-        from = at + 1;
+        selection_note_asked(v, t);
     }
 }
 
@@ -348,7 +341,7 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_
 {
     const enum dr_dialect dialect = j->table->dialect;
     DR_AUTO(str) struct dr_str words = {0};
-    if (dialect != DR_SQL_POSTGRES && !has_subquery(j, (struct term){0, j->tokens.count})) {
+    if (dialect != DR_SQL_POSTGRES && !has_subquery(j, (struct span){0, j->tokens.count})) {
         return DR_OK;
     }
     dr_str_add(&words, j->table->name);
@@ -367,6 +360,74 @@ static enum dr_code read_doubts(struct dr_sqldb *db, struct judge *j, struct dr_
     return dr_sqldb_query(db, sql, &param, 1, take_doubt, j->doubts, err);
 }
 
+/* "[(COLUMNS)] AS (QUERY)" for the view whose name ends at `i`; NULL if the login cannot see it. */
+static const char *read_view(struct dr_sqldb *db, const struct judge *j, long i)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, j->arena, NULL);
+    DR_AUTO(str) struct dr_str text = {0};
+    const bool has_schema = is_at(j, i - 1, ".");
+    const char *sql = NULL;
+    selection_add_span(&j->tokens, (struct span){has_schema ? i - 2 : i, i + 1}, &text);
+    dr_sql_bind_text(&x, x.is_pg ? text.data : selection_name(j->tokens.at[i], j->arena));
+    if (x.is_pg) {
+        sql = dr_sql_string(&x, "SELECT 'AS ' || pg_get_viewdef(to_regclass(?::text), true)");
+    } else if (x.dialect == DR_SQL_SQLITE) {
+        sql = dr_sql_string(
+            &x, "SELECT sql FROM sqlite_master WHERE type = 'view' AND name = ? COLLATE NOCASE");
+    } else {
+        dr_sql_bind_text(&x, has_schema ? selection_name(j->tokens.at[i - 2], j->arena) : "");
+        sql = dr_sql_string(&x, "%s",
+                            dr_sqldb_info(db)->is_mysql ? mysql_view_sql : mariadb_view_sql);
+    }
+    const struct dr_sql_reading reading = {.dialect = x.dialect, .quotes_enclose_names = true};
+    if (sql == NULL || dr_sql_translate(&reading, "", sql, j->arena, &sql, NULL) != DR_OK) {
+        return NULL;
+    }
+    struct selection_tokens t;
+    selection_tokens_read(sql, j->arena, &t);
+    const long as = selection_find_outer(&t, (struct span){0, t.count}, "as");
+    dr_str_clear(&text);
+    selection_add_span(&t, (struct span){selection_find_outer(&t, (struct span){0, as}, "("), as},
+                       &text);
+    return dr_sql_format(&x, "%s AS (%s)", dr_str_text(&text), t.at[as + 1].at);
+}
+
+static void *alloc_zeroed(struct dr_arena *a, size_t bytes)
+{
+    return memset(dr_arena_alloc(a, bytes), 0, bytes);
+}
+
+/* Appends the definitions of the views to the tokens, and gives each token its role. */
+static enum dr_code read_roles(struct dr_sqldb *db, struct judge *j, struct dr_err *err)
+{
+    long name[VIEWS_MAX], definition[VIEWS_MAX];
+    size_t count = 0;
+    DR_TRY(read_doubts(db, j, err));
+    for (long i = 0; i < j->tokens.count && count < VIEWS_MAX; i++) {
+        const bool is_view =
+            is_doubted(j, "view", i) && is_at(j, i - 1, "from join , ( .") && !is_at(j, i + 1, ".");
+        const char *view = is_view ? read_view(db, j, i) : NULL;
+        if (view != NULL) {
+            name[count] = i;
+            definition[count++] = j->tokens.count + 1;
+            j->text = dr_arena_printf(j->arena, "%s , %s", j->text, view);
+            selection_tokens_read(j->text, j->arena, &j->tokens);
+            (void)json_object_clear(j->doubts);
+            DR_TRY(read_doubts(db, j, err));
+        }
+    }
+    struct selection_verdict *v = j->verdict;
+    v->tokens = j->tokens;
+    v->has_views = count > 0;
+    v->is_grouped = alloc_zeroed(j->arena, j->table->column_count + 1);
+    v->role = alloc_zeroed(j->arena, ((size_t)j->tokens.count + 1) * sizeof *v->role);
+    assign_roles(j, v->role);
+    for (size_t k = 0; k < count; k++) {
+        v->role[name[k]].definition = definition[k];
+    }
+    return DR_OK;
+}
+
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err)
@@ -374,7 +435,15 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
     DR_AUTO(json) json_t *doubts = json_object();
     struct judge j = {.selection = s, .table = t, .arena = a, .verdict = out, .doubts = doubts};
     selection_tokens_read(s->where, a, &j.tokens);
-    DR_TRY(read_doubts(db, &j, err));
-    judge_terms(&j, (struct term){0, j.tokens.count}, 0);
+    j.text = s->where;
+    const struct spans terms =
+        selection_split(&j.tokens, (struct span){0, j.tokens.count}, t->dialect, a);
+    DR_TRY(read_roles(db, &j, err));
+    for (size_t i = 0; i < terms.count; i++) {
+        judge_term(&j, terms.at[i]);
+    }
+    if (out->costly_count > 0) {
+        selection_mark_new_rows(db, s->links, t, a, out);
+    }
     return DR_OK;
 }

@@ -3,9 +3,10 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "sql/select/select_private.h"
 
-enum { MARGIN = 2 };
+enum { MARGIN = 4, NESTING_MAX = 16 };
 
 void selection_tokens_read(const char *text, struct dr_arena *a, struct selection_tokens *out)
 {
@@ -59,4 +60,76 @@ bool selection_is_keyword(struct dr_sql_token t)
                            "all and any as between by case distinct div else escape except exists "
                            "from having in intersect is join like not on or regexp rlike select "
                            "some then union using when where xor");
+}
+
+const char *selection_name(struct dr_sql_token t, struct dr_arena *a)
+{
+    const size_t quotes = t.len > 1 && t.at[0] == '"';
+    char *name = dr_arena_alloc(a, t.len + 1);
+    size_t len = 0;
+    for (size_t i = quotes; i < t.len - quotes; i += 1U + (t.at[i] == '"')) {
+        name[len++] = t.at[i];
+    }
+    name[len] = '\0';
+    return name;
+}
+
+void selection_add_span(const struct selection_tokens *t, struct span s, struct dr_str *out)
+{
+    if (s.from < s.upto) {
+        const struct dr_sql_token first = t->at[s.from], last = t->at[s.upto - 1];
+        dr_str_addn(out, first.at, (size_t)(last.at - first.at) + last.len);
+    }
+}
+
+long selection_find_outer(const struct selection_tokens *t, struct span s, const char *words)
+{
+    long i = s.from;
+    while (i < s.upto &&
+           (!dr_sql_token_is(t->at[i], words) || dr_sql_token_is(t->at[i - 1], "."))) {
+        i = (dr_sql_token_is(t->at[i], "(") ? t->partner[i] : i) + 1;
+    }
+    return i < s.upto ? i : s.upto;
+}
+
+/* With one of the `binding` words outside of parentheses, the whole is one term. */
+static void split(const struct selection_tokens *t, struct span all, const char *binding,
+                  int nesting, struct dr_arena *a, struct spans *out)
+{
+    if (all.from >= all.upto) {
+        return;
+    }
+    const bool is_enclosed =
+        dr_sql_token_is(t->at[all.from], "(") && t->partner[all.from] == all.upto - 1;
+    const struct span inner = {all.from + 1, all.upto - 1};
+    if (nesting == NESTING_MAX || selection_find_outer(t, all, binding) < all.upto ||
+        (is_enclosed && selection_find_outer(t, inner, "select table") < inner.upto)) {
+        DR_ARRAY_GROW_IN(a, out->at, out->count, out->room);
+        out->at[out->count++] = all;
+        return;
+    }
+    if (is_enclosed) {
+        split(t, inner, binding, nesting + 1, a, out);
+        return;
+    }
+    for (long from = all.from, at = from - 1, betweens = 0; at < all.upto;) {
+        at = selection_find_outer(t, (struct span){at + 1, all.upto}, "and between");
+        const bool is_between = dr_sql_token_is(t->at[at], "between");
+        if (at < all.upto && (is_between || betweens > 0)) {
+            betweens += is_between ? 1 : -1;
+            continue;
+        }
+        split(t, (struct span){from, at}, binding,
+              from == all.from && at == all.upto ? NESTING_MAX : nesting + 1, a, out);
+        from = at + 1;
+    }
+}
+
+struct spans selection_split(const struct selection_tokens *t, struct span all,
+                             enum dr_dialect dialect, struct dr_arena *a)
+{
+    struct spans terms = {0};
+    split(t, all, dialect == DR_SQL_MARIADB ? "or xor | case select" : "or case select [", 0, a,
+          &terms);
+    return terms;
 }

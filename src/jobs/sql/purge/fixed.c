@@ -104,6 +104,7 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
                 !dr_sql_is_many(c->rows_matched, c->rows_total);
     s->zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
     s->list = p->list;
+    s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
