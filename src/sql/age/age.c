@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/instant.h"
+#include "base/words.h"
 #include "base/zone.h"
 #include "data/warning.h"
 #include "sql/age/age.h"
@@ -14,6 +15,8 @@
 #include "sql/select/columns.h"
 
 enum { DAY_S = 86400, DAY_BYTES = 10, PROBES_MAX = 8, PLACEHOLDER = DR_TIME_TYPES };
+
+enum { DAY_DIGITS = 8, MOMENT_DIGITS = 14, DIGITS_SAMPLE_ROWS = 200 };
 
 static const double julian_day_of_1970 = 2440587.5;
 
@@ -243,11 +246,60 @@ static enum dr_code take_clock(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
+/* The time in YYYYMMDD or YYYYMMDDHHMMSS, or 0. */
+static dr_wall_ms read_digits(const struct dr_sql_age *x, const char *digits)
+{
+    char text[] = "0000-00-00 00:00:00";
+    const size_t len = strlen(digits);
+    if ((len != DAY_DIGITS && len != MOMENT_DIGITS) || strspn(digits, "0123456789") < len ||
+        strcmp(digits, "19") < 0 || strcmp(digits, "21") > 0) {
+        return 0;
+    }
+    for (char *at = text; *digits != '\0'; at++) {
+        if (*at == '0') {
+            *at = *digits++;
+        }
+    }
+    return dr_age_read_text(x->age, text, x->usual_s);
+}
+
+/* Looks for such times in a sample. Nine in ten must be one, which ids and amounts are not. Values
+ * such as 99991231 and "infinity" do not count. */
+static enum dr_code probe_digits(struct dr_sqldb *db, const struct writing *w, struct dr_sql_age *x,
+                                 struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(db, NULL, err);
+    const char *c = w->column->quoted;
+    const struct dr_sql_rows rows = dr_sql_query(
+        &sql, "SELECT %s FROM %s WHERE %s > %s AND CAST(%s AS CHAR(4)) < '9999' LIMIT %d", c,
+        w->table->quoted, c, may_hold_number(w) ? "0" : "'1'", c, DIGITS_SAMPLE_ROWS);
+    size_t times = 0, last = 0;
+    for (size_t i = 0; i < rows.count; i++) {
+        if (read_digits(x, rows.at[i][0].text) != 0 &&
+            (sql.dialect != DR_SQL_SQLITE || rows.at[i][0].value.type != DR_V_BLOB)) {
+            times++;
+            last = i;
+        }
+    }
+    if (10 * times >= 9 * rows.count && (times > 0 || w->column->logical == DR_LOGICAL_BINARY)) {
+        x->digits = times > 0 ? (unsigned)strlen(rows.at[last][0].text) : MOMENT_DIGITS;
+        x->are_digits_text =
+            times == 0 || (sql.dialect == DR_SQL_SQLITE ? rows.at[last][0].value.type == DR_V_TEXT
+                                                        : !may_hold_number(w));
+    }
+    return sql.rc;
+}
+
 static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct writing *w,
                             struct dr_err *err)
 {
     DR_TRY(begin(db, x, w, err));
-    if (!may_hold(w, x->age->type)) {
+    const bool is_guessed = x->age->type == DR_TIME_UNKNOWN;
+    if (is_guessed && w->table->dialect == DR_SQL_MARIADB &&
+        strstr(w->column->type, "binary(14)") != NULL) {
+        DR_TRY(probe_digits(db, w, x, err));
+    }
+    if (x->digits == 0 && !may_hold(w, x->age->type)) {
         return dr_fail(err, DR_INPUT, "%s.%s has the type %s, which cannot hold %s", x->table,
                        w->column->name, w->column->type,
                        x->age->type == DR_TIME_UNKNOWN ? "a time"
@@ -258,7 +310,9 @@ static enum dr_code examine(struct dr_sqldb *db, struct dr_sql_age *x, struct wr
     } else {
         DR_TRY(dr_sqldb_query(db, w->dialect->clock, NULL, 0, take_clock, x, err));
     }
-    return probe(db, w, x, err);
+    DR_TRY(probe(db, w, x, err));
+    x->digits = x->seen > 1 ? 0 : x->digits; /* another shard has other times */
+    return is_guessed && x->seen == 1 ? probe_digits(db, w, x, err) : DR_OK;
 }
 
 enum dr_code dr_sql_age_examine(struct dr_sqldb *db, struct dr_sql_age *x, struct dr_err *err)
@@ -280,12 +334,26 @@ static void add_number(struct writing *w, const char *sign, int64_t seconds)
     }
 }
 
+static void add_digits(struct writing *w, const char *sign, int64_t seconds)
+{
+    char text[DR_AGE_TEXT_BYTES];
+    const char *quote = w->x->are_digits_text ? "'" : "";
+    dr_str_addf(&w->sql, "%s %s %s", w->column->quoted, sign, quote);
+    const size_t upto = w->sql.len + w->x->digits;
+    for (const char *at = dr_age_clock_text(seconds, ' ', text); w->sql.len < upto; at++) {
+        dr_str_addn(&w->sql, at, dr_is_digit(*at));
+    }
+    dr_str_add(&w->sql, quote);
+}
+
 static void add_before(struct writing *w, struct dr_age_span span)
 {
     const int64_t cutoff_s = dr_age_cutoff_s(w->x->age, span);
     const enum dr_logical_type logical = w->column->logical;
     if (cutoff_s == 0) {
         dr_str_add(&w->sql, "1 = 0");
+    } else if (w->x->digits > 0) {
+        add_digits(w, "<", dr_age_local_s(w->x->age, cutoff_s, w->x->usual_s));
     } else if (w->x->type >= DR_TIME_JULIAN) {
         add_number(w, "<", cutoff_s);
     } else {
@@ -302,7 +370,13 @@ static void add_before(struct writing *w, struct dr_age_span span)
 static void add_lower_end(struct writing *w)
 {
     const struct dr_sql_age *x = w->x;
-    if (x->type >= DR_TIME_JULIAN) {
+    if (x->digits > 0) {
+        if (x->are_digits_text) {
+            dr_str_addf(&w->sql, "length(%s) = %u AND ", w->column->quoted, x->digits);
+        }
+        add_digits(w, ">=", DR_AGE_FIRST_S);
+        dr_str_add(&w->sql, " AND ");
+    } else if (x->type >= DR_TIME_JULIAN) {
         add_number(w, ">=", dr_age_first_s(x->age, x->type));
         dr_str_add(&w->sql, " AND ");
     } else if (x->type == DR_TIME_TEXT || !x->drops_partitions || x->has_placeholder) {
@@ -417,7 +491,9 @@ static enum dr_code add_condition(struct writing *w, struct dr_err *err)
 static const char *describe(const struct writing *w)
 {
     const struct dr_sql_age *x = w->x;
-    const char *words = dr_time_type_words(x->type);
+    const char *words = x->digits == 0            ? dr_time_type_words(x->type)
+                        : x->digits == DAY_DIGITS ? "YYYYMMDD"
+                                                  : "YYYYMMDDHHMMSS";
     if (x->type >= DR_TIME_JULIAN || w->column->logical == DR_LOGICAL_TIMESTAMPTZ) {
         return x->seen == 0 ? "no row has a time" : words;
     }
@@ -427,6 +503,10 @@ static const char *describe(const struct writing *w)
 static enum dr_code choose_type(const struct writing *w, struct dr_sql_age *x, struct dr_err *err)
 {
     const char *place = dr_arena_printf(x->arena, "%s.%s", x->table, w->column->name);
+    if (x->digits > 0) {
+        x->type = DR_TIME_DATE;
+        return DR_OK;
+    }
     if (!may_hold_number(w) && x->seen == 1) {
         return dr_fail(err, DR_REFUSED,
                        "%s holds no time such as 2026-01-31 or 2026-01-31T10:00:00Z; select its "
@@ -509,7 +589,9 @@ static enum dr_code take_oldest(void *arg, const struct dr_value *v, uint32_t co
     const size_t group = (size_t)number_of(&v[0]);
     char text[2 * DR_AGE_TEXT_BYTES] = "";
     dr_wall_ms at = 0;
-    if (x->type == DR_TIME_JULIAN) {
+    if (x->digits > 0) {
+        at = read_digits(x, dr_or_empty(dr_sql_text(x->arena, &v[1])));
+    } else if (x->type == DR_TIME_JULIAN) {
         at = (dr_wall_ms)((number_of(&v[1]) - julian_day_of_1970) * DR_DAY_MS + 0.5);
     } else if (x->type >= DR_TIME_SECONDS) {
         at = (dr_wall_ms)(number_of(&v[1]) * DR_SECOND_MS / (double)dr_time_per_second(x->type));

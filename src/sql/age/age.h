@@ -22,8 +22,10 @@ struct dr_sql_age {
     /* Set by dr_sql_age_examine. */
     unsigned seen;        /* as dr_age_choose_type takes it */
     bool has_placeholder; /* a positive number that is too small, or a date before 1970 */
-    dr_wall_ms now;       /* the earliest of the servers' clocks */
-    int32_t usual_s;      /* the least offset of the servers' zones */
+    unsigned digits;      /* 8 or 14 if it holds times such as 20260131 or 20260131100000; else 0 */
+    bool are_digits_text;
+    dr_wall_ms now;  /* the earliest of the servers' clocks */
+    int32_t usual_s; /* the least offset of the servers' zones */
 
     /* Set by dr_sql_age_settle. */
     enum dr_time_type type;

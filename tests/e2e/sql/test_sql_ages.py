@@ -127,6 +127,24 @@ def epoch_numbers_show_their_unit(site):
     check(site, "int", [epoch(6 * 31 + 1)], [epoch(6 * 30 - 1)], age="6 months")
 
 
+@case(*USUAL, long=ALL)
+def times_in_plain_digits_are_read(site):
+    days = [int(f"{at:%Y%m%d}") for at in (ago(32), ago(29))]
+    check(site, "int", days[:1], [days[1], 0, None, 99991231])
+    old, young = (f"{ago(30, hours):%Y%m%d%H%M%S}" for hours in (1, -1))
+    check(site, "binary(14)" if site.dialect == "mariadb" else "char(14)", [old], [young, "", "infinity"], ago(30, 1))
+    create(site, "at int", [(20200101 + n,) for n in range(60)])
+    run(site, older_than=older(), code=REFUSED)
+
+
+@case("sqlite")
+def keep_newest_hints_at_its_index(site):
+    for index in "up", "up, at":
+        create(site, "up int, at int", [(1, 1), (1, 2)], index)
+        said = run(site, "--dry-run", keep_newest={"count": 1, "per": "up", "by": "at"})
+        assert ("t (up, at)" in said) == (index == "up"), said
+
+
 @case("sqlite", long=ALL)
 def an_unclear_unit_is_refused(site):
     mixed = [epoch(40, unit=1000), epoch(40), epoch(1), epoch(1, unit=1000)]
