@@ -11,6 +11,7 @@
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
 #include "engine/queue/daemons.h"
+#include "engine/queue/neighbours.h"
 #include "engine/secrecy/secrecy.h"
 
 enum { HELD_STEPS_MAX = 64, HEARTBEATS_MAX = 256, DETAILS_MAX = 1000, HOLDER_BYTES = 256 };
@@ -35,7 +36,6 @@ struct ops_look {
     struct dr_queue *queue;
     const struct dr_health_rules *rules;
     dr_wall_ms now;
-    bool is_owned;
     struct dr_step *step; /* scratch */
     json_t *stuck, *ownerless, *failed, *rollbacks, *quarantine, *incomplete;
     uint64_t stuck_count, ownerless_count, failed_count, rollback_count, quarantine_count;
@@ -145,7 +145,8 @@ static enum dr_code look_if_stuck(struct ops_look *l, const struct dr_op *op, st
     if (l->now - since < (dr_wall_ms)l->rules->stuck_ms) {
         return DR_OK;
     }
-    bool is_ownerless = !l->is_owned && can_move;
+    char holder[HOLDER_BYTES];
+    bool is_ownerless = can_move && !dr_queue_is_attended(l->queue, op->id, holder, sizeof holder);
     if (!is_ownerless && is_braked(op, &held)) {
         return DR_OK;
     }
@@ -267,12 +268,10 @@ static void dr_auto_ops_look(struct ops_look *l)
 static enum dr_code look_at_ops(struct dr_queue *q, const struct dr_health_rules *rules,
                                 struct dr_health_report *r, struct dr_err *err)
 {
-    char holder[HOLDER_BYTES];
     DR_AUTO(ops_look)
     struct ops_look l = {.queue = q,
                          .rules = rules,
                          .now = r->at,
-                         .is_owned = dr_queue_is_owned(q, holder, sizeof holder),
                          .step = dr_calloc(HELD_STEPS_MAX, sizeof *l.step),
                          .stuck = json_array(),
                          .ownerless = json_array(),

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # labels: long
 """A row that stops matching during a run stays, whatever the form of the condition, and the run's own deletions change
-nothing. The server's client says which rows match. The short form tries a share of the forms; SEED=N chooses another."""
+nothing. The server's client says which rows match. A short run tries some of the forms; SEED=N chooses another."""
 import os
 import random
 import shutil
