@@ -366,7 +366,7 @@ static bool is_routine(const json_t *facts, const char *key)
 {
     return json_object_get(facts, "chosen") != NULL && dr_json_get_flag(facts, "verified") &&
            dr_is_listed(key, "operation note database schema selection started ended "
-                             "archived_for_rollback chosen deleted verified tables");
+                             "archived_for_rollback chosen deleted verified");
 }
 
 bool dr_certificate_print(struct dr_queue *q, int64_t op_id, bool with_zeros, struct dr_str *out)

@@ -588,7 +588,7 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
     s.sql("CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES old)")
     s.sql("INSERT INTO old VALUES (1, '2001-01-01'), (2, '2001-01-01'), (3, '2999-01-01')")
     s.sql("INSERT INTO child VALUES (1)")
-    policy = {"store": f"sqlite:{s.folder}/app.db", "table": "old", "skip_referenced": True,
+    policy = {"store": f"sqlite:{s.folder}/app.db", "table": "old",
               "older_than": {"column": "at", "age": "30d"}, "allow_scan": True, "schedule": "@daily"}
     (s.folder / "data").mkdir(exist_ok=True)
     (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": {"p": policy}}))
@@ -596,6 +596,10 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
         said = s.run("policy run p -y --quiet").stderr
         assert "warning: " in said and (again or s.json("report 1")["notes"][0] in said), said
         same(s.sql("SELECT id FROM old"), [(1,), (3,)])
+    asked = {"asked": policy | {"skip_referenced": True}}
+    (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": asked}))
+    same(s.run("policy run asked -y --quiet").stderr, "")
+    assert "kept_as_asked" in [each["code"] for each in s.json("policy plan")["policies"][0]["plan"]["warnings"]]
 
 
 def quiet_tells_of_rows_that_stay_or_do_not_come_back(s):
