@@ -24,6 +24,7 @@
 #include "engine/operation/space.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/warnings.h"
+#include "engine/queue/reclaimed.h"
 #include "engine/undo/conflicts.h"
 #include "obs/log.h"
 
@@ -171,7 +172,10 @@ static int fill_op(json_t *j, struct dr_queue *q, const struct sources *s)
     if (s->conflicts != NULL) {
         bad |= json_object_set(j, "conflict_list", s->conflicts);
     }
-    json_t *space = dr_space_json(s->summary, op);
+    DR_AUTO(json) json_t *reclaimed = dr_queue_reclaimed(q, op->id);
+    const bool has_reclaimed = json_array_size(reclaimed) > 0;
+    bad |= has_reclaimed ? json_object_set(j, "reclaimed", reclaimed) : 0;
+    json_t *space = has_reclaimed ? NULL : dr_space_json(s->summary, op);
     bad |= json_object_set_new(j, "space", space != NULL ? space : json_null());
     if (s->certificate != NULL) {
         bad |= json_object_set(j, "certificate", s->certificate);
@@ -227,7 +231,7 @@ enum dr_code dr_report_text(struct dr_queue *q, int64_t op_id, uint32_t rows_max
         dr_str_addf(out, "archive:   %s, %s\n", path,
                     dr_human_bytes(s.account->total.archive_bytes, bytes, sizeof bytes));
     }
-    dr_space_print(s.summary, &s.op, "space:     ", out);
+    dr_space_print(q, s.summary, &s.op, "space:     ", out);
     for (size_t i = 0; i < json_array_size(s.notes); i++) {
         dr_str_addf(out, "note:      %s\n", json_string_value(json_array_get(s.notes, i)));
     }

@@ -23,6 +23,7 @@
 #include "engine/queue/legal_holds.h"
 #include "engine/queue/neighbours.h"
 #include "engine/queue/policies.h"
+#include "engine/queue/reclaimed.h"
 #include "engine/worker/worker.h"
 #include "obs/progress.h"
 
@@ -485,7 +486,8 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                     dr_show_undo_counts(&rest, counts));
     } else if (op->items_done > 0 || (!op->is_atomic && dr_show_has_count(op))) {
         dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
-                    dr_kinds_words(op->kind)->done, dr_show_undo_counts(op, counts));
+                    op->source_op != 0 ? "in place" : dr_kinds_words(op->kind)->done,
+                    dr_show_undo_counts(op, counts));
     } else {
         const uint64_t planned = count_planned(c->queue, op);
         if (planned > 0) {
@@ -572,6 +574,16 @@ static void warn_unless_verified(struct dr_cli *c, int64_t op_id, int *exit_out)
     }
 }
 
+static json_t *ending_json(struct dr_queue *q, const struct dr_op *op)
+{
+    json_t *j = dr_show_op_json(q, op);
+    DR_AUTO(json) json_t *reclaimed = dr_queue_reclaimed(q, op->id);
+    if (json_array_size(reclaimed) > 0) {
+        (void)json_object_set(j, "reclaimed", reclaimed);
+    }
+    return j;
+}
+
 enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked, int *exit_out,
                              struct dr_err *err)
 {
@@ -600,5 +612,5 @@ enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_undo_asked
     if (op.status == DR_O_DONE && !is_undo_asked) {
         warn_unless_verified(c, op_id, exit_out);
     }
-    return c->is_json ? dr_cli_put_json(dr_show_op_json(c->queue, &op), err) : DR_OK;
+    return c->is_json ? dr_cli_put_json(ending_json(c->queue, &op), err) : DR_OK;
 }

@@ -9,6 +9,7 @@
 #include "care/notify.h"
 #include "cli/policy_cmd.h"
 #include "cli/served.h"
+#include "engine/operation/space.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/plan.h"
 #include "engine/queue/daemons.h"
@@ -103,6 +104,9 @@ static void say_run(const struct dr_cli *c, const json_t *run)
                    dr_kinds_words(op.kind)->done, op_id,
                    has_status(run, "stopped") ? "; its run time is over, the next run does the rest"
                                               : "");
+        DR_AUTO(str) struct dr_str space = {0};
+        dr_space_print(c->queue, NULL, &op, prefix, &space);
+        dr_cli_write(c->is_quiet || c->is_json ? "" : dr_str_text(&space), stderr);
         dr_cli_say_undo(c, &op);
     } else if (has_status(run, "waiting")) {
         dr_cli_complain("policy %s is waiting: %s; to go on: drover policy approve %s", name,

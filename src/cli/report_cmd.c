@@ -172,7 +172,7 @@ void dr_cli_say_account(struct dr_cli *c, int64_t op_id)
         if (op.items_done > 0) {
             dr_plan_print_scope(json_object_get(summary, "scope"), "moved to", &out);
         }
-        dr_space_print(summary, &op, "", &out);
+        dr_space_print(c->queue, summary, &op, "", &out);
     }
     dr_cli_write(dr_str_text(&out), stderr);
 }

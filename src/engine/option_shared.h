@@ -22,7 +22,9 @@
     {"allow-misfits", NULL, "also archive and purge rows that a rollback could not put back", \
      DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"analyze", NULL, "refresh the statistics of the purged tables at the end", DR_OPT_FLAG, \
-     .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
+     .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
+    {"reclaim", NULL, "give the freed space back to the disk, by rebuilding tables at the end", \
+     DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
 #define DR_OPTIONS_SPEED \
     {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \

@@ -8,6 +8,7 @@
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/builder.h"
+#include "engine/plan/reclaim.h"
 #include "engine/runner.h"
 
 /* ---- plans ---- */
@@ -38,6 +39,7 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
     while (rc == DR_OK && has_step) {
         rc = dr_plan_next(it, &step, &has_step, err);
         if (rc == DR_OK && has_step && step.kind == DR_STEP_COMMAND &&
+            !dr_plan_is_reclaim_command(step.query) &&
             dr_runner_find(p->request->store_url, step.query) == NULL) {
             rc = dr_store_guard_legal_commands(store, step.query, err);
         }

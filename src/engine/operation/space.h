@@ -6,12 +6,12 @@
 #include "engine/plan/plan.h"
 #include "engine/queue/queue.h"
 
-/* Measures the plan's tables, and refuses "analyze" where it would fail. Blocks. `store` may be
- * NULL. */
+/* Measures the plan's tables, and refuses "analyze" and "reclaim" where they would fail. Blocks.
+ * `store` may be NULL. */
 DR_MUST enum dr_code dr_space_measure(struct dr_plan *p, struct dr_store *store,
                                       struct dr_err *err);
 /* {"free_bytes", "remedy"} for what is erased now, from the plan's summary. NULL if nothing is. */
 json_t *dr_space_json(const json_t *summary, const struct dr_op *op);
-/* The same as a line after `label`, or nothing. */
-void dr_space_print(const json_t *summary, const struct dr_op *op, const char *label,
-                    struct dr_str *out);
+/* Lines after `label`: what was reclaimed, or else a pointer to --reclaim if much is free. */
+void dr_space_print(struct dr_queue *q, const json_t *summary, const struct dr_op *op,
+                    const char *label, struct dr_str *out);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "data/warning.h"
+#include "engine/plan/reclaim.h"
 
 enum { PLAN_BLOCK_BYTES = 16 * 1024 };
 
@@ -124,6 +125,9 @@ static enum dr_code add_steps(struct dr_plan *p, struct dr_err *err)
     }
     if (p->request->analyze && p->table_count > 0) {
         add_analyze(p);
+    }
+    if (dr_plan_reclaims(p)) {
+        dr_plan_add_reclaim(p);
     }
     sum_up(p);
     dr_plan_finish_scope(p);

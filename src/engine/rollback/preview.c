@@ -7,6 +7,7 @@
 #include "base/json_build.h"
 #include "engine/address/address.h"
 #include "engine/operation/steer.h"
+#include "engine/plan/reclaim.h"
 #include "engine/plan/walk.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/rollback/rollback.h"
@@ -77,7 +78,8 @@ static enum dr_code count_step(void *arg, const struct dr_step *step, bool *more
     if (step->id > p->rollback->to_step && step->status != DR_S_CREATED &&
         step->status != DR_S_CANCELLED) {
         p->steps++;
-        p->undo.creates_tables |= step->kind == DR_STEP_COMMAND && step->stage >= DR_STAGE_DROP;
+        p->undo.creates_tables |= step->kind == DR_STEP_COMMAND && step->stage >= DR_STAGE_DROP &&
+                                  step->stage != DR_STAGE_RECLAIM;
     }
     return DR_OK;
 }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "engine/address/address.h"
+#include "engine/step/reclaim_private.h"
 #include "engine/step/step.h"
 
 enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *context,
@@ -34,6 +35,8 @@ enum dr_code dr_address_clean_up(struct dr_queue *q, const struct dr_context *co
                      " leads to another database now; correct that. If this is the copy that "
                      "replaces the first one, run drover cleanup --same-database %" PRId64,
                      c->op_id, c->op_id);
+    } else if (rc == DR_OK && dr_plan_is_reclaim_command(c->command)) {
+        rc = dr_step_clean_up_reclaim(c->store_url, c->command, err);
     } else if (rc == DR_OK) {
         rc = is_for_orphans ? dr_step_clean_up_orphans(q, &op, s.store, c, err)
                             : dr_session_command(&s, c->node, c->command, err);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "engine/step/reclaim_private.h"
 #include "engine/step/step_private.h"
 #include "engine/undo/later.h"
 
@@ -151,6 +152,11 @@ static enum dr_code batch_command(struct dr_step_run *run, const struct dr_budge
     const struct dr_session *s = &run->env->session;
     bool is_undone = false;
     DR_TRY(run->env->still_mine(run->env->arg, err));
+    if (dr_plan_is_reclaim_command(l->is_undo ? l->rollback_query : l->query)) {
+        DR_TRY(dr_step_reclaim(run, err));
+        report->is_done = true;
+        return DR_OK;
+    }
     if (s->runner != NULL && s->runner->begin != NULL) {
         DR_TRY(s->runner->begin(s->impl, run->env->queue, l->op_id, err));
     }

@@ -2,6 +2,7 @@
 /* The connections of one worker thread: a handle for each URL. */
 #include <string.h>
 
+#include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
 
@@ -32,7 +33,8 @@ enum dr_code dr_worker_open_store(struct worker *w, const struct dr_lease *l,
         w->store_count--;
     }
     struct worker_store *s = &w->store[w->store_count];
-    *s = (struct worker_store){.url = dr_strdup(url)};
+    *s = (struct worker_store){.url = dr_strdup(url),
+                               .is_for_erasure = dr_uid_is_private(l->op_uid)};
     dr_layout_create(&s->layout);
     dr_sqldb_spare_pass(runner == NULL && l->tries <= 1);
     enum dr_code rc =
@@ -59,14 +61,31 @@ enum dr_code dr_worker_confirm_store(struct worker_store *s, struct dr_err *err)
     return rc;
 }
 
+static void remove_store(struct worker *w, unsigned i)
+{
+    dr_worker_close_store(&w->store[i]);
+    memmove(&w->store[i], &w->store[i + 1], (w->store_count - i - 1) * sizeof w->store[0]);
+    w->store_count--;
+}
+
 /* After a failure that may lie in the connection, the next try makes a new one. */
 void dr_worker_forget_store(struct worker *w, const char *url)
 {
     for (unsigned i = w->store_count; i-- > 0;) {
         if (strcmp(w->store[i].url, url) == 0) {
-            dr_worker_close_store(&w->store[i]);
-            memmove(&w->store[i], &w->store[i + 1], (w->store_count - i - 1) * sizeof w->store[0]);
-            w->store_count--;
+            remove_store(w, i);
+        }
+    }
+}
+
+/* A runner needs a second connection. Under a login's limit, an idle thread could otherwise lock
+ * out the one that has the next step. An erasure's many small jobs keep theirs. */
+void dr_worker_close_runner_stores(struct worker *w)
+{
+    for (unsigned i = w->store_count; i-- > 0;) {
+        if (w->store[i].session.runner != NULL && w->store[i].session.store != NULL &&
+            !w->store[i].is_for_erasure) {
+            remove_store(w, i);
         }
     }
 }

@@ -760,6 +760,7 @@ void *dr_worker_main(void *arg)
             do_one_step(w, &lease);
             (void)atomic_fetch_sub(&w->pool->busy, 1);
         } else {
+            dr_worker_close_runner_stores(w);
             if (was_busy && atomic_load(&w->pool->busy) == 0) {
                 dr_bell_ring(&w->pool->no_work);
             }

@@ -264,6 +264,7 @@ struct worker {
     char *request;
     unsigned store_count;
     struct worker_store {
+        bool is_for_erasure;
         struct dr_address_plan plan; /* of the operation that it served last */
         dr_mono_ms confirmed_at;     /* as that database; 0: never */
         char *url;
@@ -339,6 +340,7 @@ DR_MUST enum dr_code dr_worker_open_store(struct worker *w, const struct dr_leas
                                           struct worker_store **out, struct dr_err *err);
 /* Checks from time to time that it is still the database of s->plan. */
 DR_MUST enum dr_code dr_worker_confirm_store(struct worker_store *s, struct dr_err *err);
+void dr_worker_close_runner_stores(struct worker *w);
 void dr_worker_forget_store(struct worker *w, const char *url);
 void dr_worker_close_store(struct worker_store *s);
 

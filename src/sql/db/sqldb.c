@@ -783,6 +783,13 @@ struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db)
     return db->impl == NULL || db->tx == TX_GONE ? none : *db->driver->refusal(db->impl);
 }
 
+void dr_sqldb_export_login(struct dr_sqldb *db, struct dr_str *out)
+{
+    if (db->impl != NULL) {
+        db->driver->export_login(db->impl, out);
+    }
+}
+
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on)
 {
     if (db->impl != NULL) {

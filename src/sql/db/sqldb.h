@@ -130,6 +130,9 @@ struct dr_sqldb_refusal {
 struct dr_sqldb_refusal dr_sqldb_refusal(const struct dr_sqldb *db);
 /* SQLite only: switches all triggers of this connection on or off. */
 void dr_sqldb_set_triggers(struct dr_sqldb *db, bool is_on);
+/* PostgreSQL only: appends the variables with which another client reaches this very server as this
+ * user, each as NAME=value and a NUL. They may hold a password. None if the connection is lost. */
+void dr_sqldb_export_login(struct dr_sqldb *db, struct dr_str *out);
 struct dr_sqldb_input {
     /* Appends the next piece, or nothing at the end. The server works on one piece while the next
      * is made. */
@@ -207,6 +210,7 @@ struct dr_sqldb_driver {
                          uint64_t *affected, struct dr_err *err);
     struct dr_sqldb_refusal *(*refusal)(void *impl); /* set when a statement fails */
     void (*set_triggers)(void *impl, bool is_on);
+    void (*export_login)(void *impl, struct dr_str *out);
     /* Appends "&name=value" for dr_sqldb_complete_url. May be NULL. */
     enum dr_code (*complete)(const char *url, struct dr_str *options, struct dr_err *err);
     enum dr_code (*send)(void *impl, struct dr_sqldb_call *call, size_t count, struct dr_err *err);

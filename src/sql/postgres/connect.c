@@ -227,6 +227,27 @@ enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u, s
     return rc;
 }
 
+void postgres_export_login(void *impl, struct dr_str *out)
+{
+    PGconn *pq = ((struct pg_conn *)impl)->pq;
+    /* Of several hosts, the one that has answered. A service would override the variables. */
+    const char *const actual[][2] = {{"host", PQhost(pq)}, {"hostaddr", PQhostaddr(pq)},
+                                     {"port", PQport(pq)}, {"password", PQpass(pq)},
+                                     {"service", NULL},    {"application_name", NULL}};
+    PQconninfoOption *all = PQconninfo(pq);
+    for (const PQconninfoOption *o = all; o != NULL && o->keyword != NULL; o++) {
+        const char *value = o->val;
+        for (size_t i = 0; i < sizeof actual / sizeof actual[0]; i++) {
+            value = strcmp(o->keyword, actual[i][0]) == 0 ? actual[i][1] : value;
+        }
+        if (o->envvar != NULL && value != NULL && value[0] != '\0') {
+            dr_str_addf(out, "%s=%s", o->envvar, value);
+            dr_str_addc(out, '\0');
+        }
+    }
+    PQconninfoFree(all);
+}
+
 /* ---- completing a URL ---- */
 
 static void add_filled(const struct target *t, struct dr_str *options)

@@ -222,6 +222,7 @@ const struct dr_sqldb_driver *dr_sqldb_postgres(void)
         .feed = postgres_feed,
         .refusal = last_refusal,
         .complete = postgres_complete,
+        .export_login = postgres_export_login,
         .send = postgres_send,
     };
     return &driver;

@@ -32,6 +32,7 @@ struct pg_conn {
 /* connect.c */
 DR_MUST enum dr_code postgres_connect(struct pg_conn *c, const struct dr_sqldb_url *u,
                                       struct dr_err *err);
+void postgres_export_login(void *impl, struct dr_str *out);
 DR_MUST enum dr_code postgres_complete(const char *url, struct dr_str *options, struct dr_err *err);
 
 /* session.c: the statements that are sent, in one round trip, for one of the caller's. */

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-# labels: core
+# labels: core long
 """Commands on different tables share a data folder, and survive each other's kill. Ctrl-C offers to stop or undo."""
 import contextlib
 import fcntl

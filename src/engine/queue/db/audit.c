@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "base/words.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/reclaimed.h"
 
 /* As stored in audit.event. */
 static const char *const event_names[] = {
@@ -117,4 +118,41 @@ enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_ou
         dr_q_int(&q->r, &items, 0, err, sql, "is", op_id, event_names[DR_AUDIT_LATE_ITEMS]);
     *items_out = (uint64_t)items;
     return rc;
+}
+
+static enum dr_code run_note_reclaimed(struct dr_queue *q, struct queue_job *job,
+                                       struct dr_err *err)
+{
+    static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, mark)"
+                              " VALUES(?,?,?,?,'reclaimed',?,?)";
+    const struct audit_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "iissis", w->op_id, dr_queue_now(q), w->by, w->what,
+                    w->event.step_id, w->event.mark);
+}
+
+enum dr_code dr_queue_note_reclaimed(struct dr_queue *q, const struct dr_lease *l,
+                                     const json_t *result, struct dr_err *err)
+{
+    DR_AUTO(free) char *text = dr_json_text_in_order(result);
+    DR_AUTO(free)
+    char *what = dr_asprintf("reclaiming the space of %s: %s", dr_json_get_string(result, "table"),
+                             dr_json_get_string(result, "outcome"));
+    struct audit_work w = {l->op_id, DR_BY_GUARD, what, {.step_id = l->step_id, .mark = text}};
+    return text == NULL ? dr_fail_text(err) : dr_q_commit(q, run_note_reclaimed, &w, err);
+}
+
+static void take_result(struct queue_statement *st, void *list)
+{
+    (void)json_array_append_new(list, json_loads(dr_q_text(st, 0), 0, NULL));
+}
+
+json_t *dr_queue_reclaimed(struct dr_queue *q, int64_t op_id)
+{
+    static const char sql[] = "SELECT mark FROM audit WHERE id IN (SELECT max(id) FROM audit WHERE"
+                              " op_id=? AND event='reclaimed' GROUP BY step_id) ORDER BY id";
+    json_t *list = json_array();
+    if (dr_q_each(&q->r, take_result, list, NULL, sql, "i", op_id) != DR_OK) {
+        (void)json_array_clear(list);
+    }
+    return list;
 }
