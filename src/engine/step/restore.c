@@ -260,7 +260,12 @@ static enum dr_code count_rejects(struct dr_step_run *run, uint64_t n, struct co
             continue;
         }
         c->fate[dr_reject_fate(reject->cause)]++;
-        list_reject(run, table, reject);
+        struct dr_reject traced = *reject;
+        if (reject->cause == DR_REJECT_PARENT_MISFIT) {
+            traced.reason =
+                dr_arena_printf(b->arena, "%s%s", reject->reason, dr_step_trace_parents(run));
+        }
+        list_reject(run, table, &traced);
     }
     return DR_OK;
 }

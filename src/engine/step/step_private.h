@@ -96,7 +96,8 @@ struct dr_step_run {
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
     json_t *present; /* the owners of which a part was in the store before this run wrote it */
-    json_t *copies;  /* of dr_undo_find_copies, once the store has asked */
+    const char *parents_advice; /* of dr_step_trace_parents */
+    json_t *copies;             /* of dr_undo_find_copies, once the store has asked */
     struct dr_archive_reader *reader;
     struct seen_keys seen;
     struct dr_choice left_out; /* the items of erased people */
@@ -311,3 +312,7 @@ DR_MUST enum dr_code dr_step_batch_within_ceiling(struct dr_step_run *run,
                                                   const struct dr_budget *budget,
                                                   struct dr_step_report *report,
                                                   struct dr_err *err);
+
+/* parents.c: the end of the reason for a missing parent, which names the later operations on the
+ * parent tables; or "". Blocks the first time. */
+const char *dr_step_trace_parents(struct dr_step_run *run);

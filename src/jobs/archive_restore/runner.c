@@ -309,6 +309,20 @@ static void note_progress(struct restorer *x, struct dr_step_report *report)
     x->at.frames_done = from->undo_position;
 }
 
+/* A step that was repeated cannot tell its own writes from what was there before. */
+static enum dr_code note_present(const struct restorer *x, struct dr_err *err)
+{
+    char note[DR_REASON_BYTES];
+    const uint64_t done = x->lease->mark.done, written = x->env->undo->written;
+    if (x->env->undo->is_repeat_possible || written >= done) {
+        return DR_OK;
+    }
+    (void)snprintf(note, sizeof note,
+                   "there already, and not written again: %" PRIu64 " of %" PRIu64, done - written,
+                   done);
+    return dr_queue_note(x->context->queue, x->op_id, DR_NOTE_WARNING, note, err);
+}
+
 static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
                             struct dr_step_report *report, struct dr_err *err)
 {
@@ -317,6 +331,7 @@ static enum dr_code advance(struct restorer *x, const struct dr_budget *budget,
     if (step_id == 0) {
         DR_TRY(check_epoch(x, err));
         report->is_done = find_source_step(x) == 0;
+        DR_TRY(report->is_done ? note_present(x, err) : DR_OK);
         return report->is_done ? amend(x, true, err) : DR_OK;
     }
     if (x->run == NULL) {

@@ -10,7 +10,7 @@ import sys
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import ALL, INPUT, NOT_FOUND, REFUSED, case, run_cases, same
+from harness import ALL, BLOCKED, INPUT, NOT_FOUND, REFUSED, case, run_cases, same
 
 
 def plan(db, table, *options, verb="purge", url=None, **expected):
@@ -39,6 +39,18 @@ def the_index_of_the_first_plan_serves_later_runs(db):
     assert statement in plan(db, "audit", *night, code=REFUSED)
     db.sql(statement)
     assert "INDEX" not in plan(db, "audit", *backlog) + plan(db, "audit", *night)
+
+
+@case("postgres", long=("mariadb", "mysql"))
+def an_undo_says_why_it_has_written_nothing(db):
+    db.fill("users", "id int PRIMARY KEY", "n", 9)
+    db.fill("notes", "id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES users (id)", "n", 9)
+    for table in "notes", "users":
+        db.drover("sql", "purge", "--url", db.url, "--table", table, "--where", "id = 7", "--yes")
+    assert "operation 2" in db.drover("rollback", "1", "--yes", code=BLOCKED)
+    same(["already" in db.drover("archive", "restore", "2", "--key", "7", "--yes") for _ in range(2)], [False, True])
+    db.drover("rollback", "1", "--yes")
+    same(len(db.rows("notes")), 9)
 
 
 def plan_every_kind(db, url):
