@@ -154,7 +154,7 @@ static enum dr_code check_opened(struct dr_sqlite *s, unsigned flags, struct dr_
 enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flags, uint32_t busy_ms,
                             struct dr_err *err)
 {
-    assert((flags & ~(unsigned)(DR_SQLITE_READONLY | DR_SQLITE_CREATE)) == 0);
+    assert((flags & ~(unsigned)(DR_SQLITE_READONLY | DR_SQLITE_CREATE | DR_SQLITE_IMMUTABLE)) == 0);
     assert(flags != (DR_SQLITE_READONLY | DR_SQLITE_CREATE));
     *s = (struct dr_sqlite){0};
     s->path = dr_strdup(path);
@@ -164,6 +164,16 @@ enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flag
     if ((flags & DR_SQLITE_CREATE) != 0) {
         mode |= SQLITE_OPEN_CREATE;
         make_private_file(path);
+    }
+    DR_AUTO(str) struct dr_str uri = {0};
+    if ((flags & DR_SQLITE_IMMUTABLE) != 0) {
+        dr_str_add(&uri, "file:");
+        for (; *path != '\0'; path++) {
+            dr_str_addf(&uri, "%%%02x", (unsigned char)*path);
+        }
+        dr_str_add(&uri, "?immutable=1");
+        path = uri.data;
+        mode |= SQLITE_OPEN_URI;
     }
     enum dr_code rc = DR_OK;
     int sqlite_rc = sqlite3_open_v2(path, &s->db, mode, NULL);

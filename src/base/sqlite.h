@@ -19,7 +19,11 @@ struct dr_sqlite {
     char *path;
 };
 
-enum { DR_SQLITE_READONLY = 1, DR_SQLITE_CREATE = 2 };
+enum {
+    DR_SQLITE_READONLY = 1,
+    DR_SQLITE_CREATE = 2,
+    DR_SQLITE_IMMUTABLE = 4, /* with READONLY: takes no locks, and ignores a WAL file */
+};
 
 DR_MUST enum dr_code dr_sqlite_open(struct dr_sqlite *s, const char *path, unsigned flags,
                                     uint32_t busy_ms, struct dr_err *err);

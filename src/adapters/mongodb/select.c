@@ -16,6 +16,7 @@ struct selector {
     const char *database;
     struct dr_age *age; /* or NULL */
     int64_t now_s;
+    bool is_secondary;
     char **names; /* of all collections, ending with NULL */
     json_t *queries, *facts;
     uint32_t fitting;              /* collections in which the tenant's value can occur */
@@ -194,6 +195,11 @@ static enum dr_code add_collection(struct selector *w, const char *name, struct 
         return dr_fail_text(err);
     }
     DR_TRY(add_conditions(w, c, err));
+    if (w->is_secondary) {
+        json_t *text = json_string(
+            "this server is a secondary, whose documents may lag; the real run needs the primary");
+        DR_TRY(mongodb_scope_warn(c, dr_warning_json(DR_WARN_NOT_CHECKED, text), err));
+    }
     if (c->is_left_out) {
         return DR_OK;
     }
@@ -301,6 +307,7 @@ static enum dr_code fix_cutoff(struct selector *w, struct dr_err *err)
     if (bson_iter_init_find(&it, &reply, "localTime")) {
         w->now_s = bson_iter_date_time(&it) / 1000;
     }
+    w->is_secondary = mongodb_is_true(&reply, "secondary");
     DR_TRY(dr_age_of_job(w->job, w->arena, &w->age, err));
     if (w->age != NULL) {
         dr_age_fix(w->age, dr_wall_now(), w->now_s * DR_SECOND_MS);

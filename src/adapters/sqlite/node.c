@@ -2,7 +2,9 @@
 /* Manages the connections: one per node, opened when first needed, with its cached statements, its
  * transactions and the mark that tells whether a file has changed. One thread at a time. */
 #include <assert.h>
+#include <limits.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,6 +35,21 @@ static enum dr_code set_up(struct sqlite_node *n, struct dr_err *err)
     return DR_OK;
 }
 
+/* A reader that cannot create the WAL file cannot open the database in the usual way. While there
+ * is no such file and no journal, nobody is writing, and the main file is complete. */
+static bool is_at_rest(const char *path)
+{
+    char real[PATH_MAX];
+    DR_AUTO(str) struct dr_str wal = {0};
+    DR_AUTO(str) struct dr_str journal = {0};
+    if (realpath(path, real) == NULL) {
+        return false;
+    }
+    dr_str_addf(&wal, "%s-wal", real);
+    dr_str_addf(&journal, "%s-journal", real);
+    return access(wal.data, F_OK) != 0 && access(journal.data, F_OK) != 0;
+}
+
 /* Writable when the file allows it: a plan can be made for a file that may only be read. */
 enum dr_code sqlite_node_open(struct sqlite_node *n, struct dr_err *err)
 {
@@ -42,6 +59,10 @@ enum dr_code sqlite_node_open(struct sqlite_node *n, struct dr_err *err)
     enum dr_code rc = dr_sqlite_open(&n->sql, n->path, 0, SQLITE_BUSY_MS, err);
     if (rc == DR_READONLY) {
         rc = dr_sqlite_open(&n->sql, n->path, DR_SQLITE_READONLY, SQLITE_BUSY_MS, err);
+    }
+    if (rc == DR_READONLY && is_at_rest(n->path)) {
+        rc = dr_sqlite_open(&n->sql, n->path, DR_SQLITE_READONLY | DR_SQLITE_IMMUTABLE,
+                            SQLITE_BUSY_MS, err);
     }
     DR_TRY(rc);
     rc = set_up(n, err);

@@ -94,6 +94,11 @@ enum dr_code dr_s3_purge_plan(struct dr_plan *p, struct dr_err *err)
     s->part.estimated = c->rows_matched;
     dr_plan_hash_keys(p);
     add_scope(p, s->job);
+    if (p->request->is_dry_run) {
+        dr_warn(p->warnings, DR_WARN_REMARK,
+                "rights were not checked: the real run needs s3:DeleteObject%s",
+                p->request->irreversible ? "" : ", and its undo s3:GetObject and s3:PutObject");
+    }
     if (dr_json_get_flag(p->extra, "suspended") && !p->request->irreversible) {
         dr_warn(s->part.warnings, DR_WARN_INCOMPLETE_UNDO,
                 "the bucket's versioning is suspended; old versions come back only after it "

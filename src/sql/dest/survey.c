@@ -99,7 +99,7 @@ static enum dr_code open_destination(struct survey *x, struct dr_err *err)
 {
     char path[PATH_MAX];
     const char *file = dest_file_of(x->s->dest.url, path);
-    enum dr_code rc = file == NULL ? DR_OK : check_folder(x, file, err);
+    enum dr_code rc = file == NULL || x->s->is_reader ? DR_OK : check_folder(x, file, err);
     x->dialect = DR_SQL_SQLITE;
     DR_TRY(rc);
     if (file == NULL || access(file, F_OK) == 0) {

@@ -10,7 +10,7 @@ import sys
 
 import paths  # noqa: F401
 from sql_site import open_site
-from harness import ALL, BLOCKED, INPUT, NOT_FOUND, REFUSED, case, run_cases, same
+from harness import ALL, BLOCKED, DROVER, INPUT, NOT_FOUND, REFUSED, case, run_cases, run_command, same
 
 
 def plan(db, table, *options, verb="purge", url=None, **expected):
@@ -72,12 +72,28 @@ def a_dry_run_needs_only_a_login_that_reads(db):
     db.purge("t", "id <= 123", "--dest", url, "--into", "old", url=url, code=REFUSED)
 
 
-@case("sqlite", "postgres", long=ALL)
+@case("sqlite")
+def a_dry_run_reads_a_file_in_a_read_only_folder(db):
+    db.fill("t", "id int PRIMARY KEY, note text", "n, 'x'")
+    unprivileged = ["setpriv", "--bounding-set=-dac_override"] * (os.geteuid() == 0)
+    for mode in "delete", "wal":
+        db.sql(f"PRAGMA journal_mode = {mode};")
+        file = pathlib.Path(f"{db.folder}-{mode}", "copy.db")
+        file.parent.mkdir()
+        file.write_bytes(pathlib.Path(db.folder).read_bytes())
+        file.chmod(0o444)
+        file.parent.chmod(0o555)
+        for options in (), ("--dest", f"sqlite:{file}", "--into", "old"):
+            said = run_command([*unprivileged, DROVER, "--data", db.data, "sql", "purge", "--url", f"sqlite:{file}",
+                                "--table", "t", "--where", "id <= 123", "--dry-run", *options]).stdout
+            assert "123" in said and "read-only" in said, said
+        file.parent.chmod(0o755)
+
+
+@case("postgres", long=("mariadb", "mysql"))
 def a_dry_run_works_on_a_read_only_database(db):
     db.fill("t", "id int PRIMARY KEY, note text", "n, 'x'")
-    if db.kind == "sqlite":
-        os.chmod(db.folder, 0o444)
-    elif db.kind == "postgres":
+    if db.kind == "postgres":
         data = db.admin("SHOW data_directory;").strip()
         db.tell("halt")
         pathlib.Path(data, "standby.signal").touch()
@@ -85,7 +101,7 @@ def a_dry_run_works_on_a_read_only_database(db):
     else:
         db.admin("SET GLOBAL read_only = 1;")
     said = plan_every_kind(db, db.url)
-    assert all("read-only" in text for text in said) or (db.kind == "sqlite" and os.geteuid() == 0), said
+    assert all("read-only" in text for text in said), said
     if db.kind == "postgres":
         db.admin("SELECT pg_promote();")
 

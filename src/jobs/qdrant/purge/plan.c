@@ -100,6 +100,10 @@ enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err)
             "strict mode leaves no room to repeat the filter in a delete, so a point that stops "
             "matching at that moment goes too; raise filter_max_conditions by one to prevent that");
     }
+    if (p->request->is_dry_run) {
+        dr_warn(p->warnings, DR_WARN_REMARK,
+                "rights were not checked: the real run needs a key that may write");
+    }
     part->is_estimate_known = true;
     part->estimated = c->rows_matched;
     dr_plan_hash_keys(p);
