@@ -241,7 +241,11 @@ enum dr_code mongodb_check_undo(void *impl, const struct dr_range *range,
                         p.missing);
         dr_warn(check->warnings, DR_WARN_INCOMPLETE_UNDO, "%s", lack);
         /* A login that only reads can still show the plan. */
-        if (!p.is_in_doubt && may_here(p.s, p.login, range->mask != NULL ? "update" : "remove")) {
+        const char *action = range->mask != NULL ? "update" : "remove";
+        if (!may_here(p.s, p.login, action)) {
+            dr_warn(check->warnings, DR_WARN_MISSING_PRIVILEGE,
+                    "the real run needs the privilege %s (role readWrite)", action);
+        } else if (!p.is_in_doubt) {
             rc = dr_fail(err, DR_REFUSED, "%s: %s", range->collection, lack);
         }
     }

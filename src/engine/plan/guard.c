@@ -8,6 +8,7 @@
 #include "base/suggest.h"
 #include "data/consent.h"
 #include "data/warning.h"
+#include "engine/plan/nightly.h"
 #include "engine/plan/walk.h"
 #include "sql/table/guard.h"
 
@@ -75,7 +76,7 @@ enum dr_code dr_plan_guard_filter(const struct dr_plan *p, const struct dr_colle
     }
     const bool is_all = dr_collection_selected(c) != DR_EXTENT_PART &&
                         (c->rows_matched > 0 || c->selected != DR_EXTENT_COUNTED);
-    if (!is_all || dr_plan_may_take_all(p, c)) {
+    if (!is_all || dr_plan_accept_all(p, c)) {
         return DR_OK;
     }
     if (c->selected != DR_EXTENT_COUNTED) {

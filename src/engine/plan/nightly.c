@@ -2,25 +2,48 @@
 /* The guards of a job that runs every night. Pure. */
 #include "engine/plan/nightly.h"
 
-#include "base/words.h"
 #include "engine/request/age.h"
+#include "sql/text/sqltext.h"
 
-enum { GROWTH_MAX = 5 }; /* from one run to the next */
+enum { GROWTH_MAX = 2 }; /* from one run to the next */
 
-/* The survey of an SQL expression replaces the clock by a constant. */
-static bool reads_clock(const json_t *job)
+static bool has_word(const struct dr_request *r, const char *words)
 {
-    const json_t *moment = json_object_get(job, "moment");
-    const char *fixed =
-        dr_json_get_text_or(moment, "fixed_where", dr_json_get_text(moment, "where"));
-    const char *written = dr_json_get_text(job, "where");
-    return written != NULL && fixed != NULL && strstr(fixed, written) == NULL;
+    struct dr_sql_token t = {dr_json_get_string(r->json, "where"), 0};
+    do {
+        t = dr_sql_token_after(t);
+    } while (t.len > 0 && !dr_sql_token_is(t, words));
+    return t.len > 0;
+}
+
+static bool reads_clock(const struct dr_request *r)
+{
+    return has_word(r, "now 'now' 'today' 'yesterday' current_timestamp current_date curdate "
+                       "sysdate localtimestamp utc_timestamp utc_date unix_timestamp unixepoch "
+                       "clock_timestamp statement_timestamp transaction_timestamp");
+}
+
+/* SQLite has `x IN table`. */
+static bool names_table_after_in(const struct dr_request *r)
+{
+    struct dr_sql_token t = {dr_json_get_string(r->json, "where"), 0};
+    do {
+        t = dr_sql_token_after(t);
+    } while (t.len > 0 && (!dr_sql_token_is(t, "in") || dr_sql_token_after(t).at[0] == '('));
+    return t.len > 0;
+}
+
+/* The plan fixes the keys in slices if a function may hide such a query. */
+static bool reads_other_rows(const struct dr_request *r)
+{
+    return has_word(r, "select table") || names_table_after_in(r) ||
+           json_object_get(r->json, "slices") != NULL;
 }
 
 bool dr_plan_is_nightly(const struct dr_plan *p)
 {
     const struct dr_request *r = p->request;
-    return r->age != NULL || r->is_policy || r->earlier_items > 0 || reads_clock(r->json);
+    return r->age != NULL || r->is_policy || r->earlier_items > 0 || reads_clock(r);
 }
 
 void dr_plan_advise_index(struct dr_plan *p, const char *statement)
@@ -32,17 +55,30 @@ void dr_plan_advise_index(struct dr_plan *p, const char *statement)
 }
 
 /* All of a table falls due when its writers pause, which must not fail a nightly job. An age cannot
- * be a catch-all condition, and an earlier run shows that another condition is not one. The size
- * is limited even so, because a migration may have changed what the column means. */
+ * be a catch-all condition, and an earlier run shows that a condition on the row itself is not one.
+ * The size is limited even so, because a migration may have changed what the column means. */
 bool dr_plan_may_take_all(const struct dr_plan *p, const struct dr_collection *c)
 {
     const struct dr_request *r = p->request;
-    if (r->whole_collection || c->selected == DR_EXTENT_UNKNOWN) {
+    const bool has_age = r->age != NULL && r->age->has_limit;
+    const bool is_proven = r->earlier_items > 0 && !reads_other_rows(r);
+    if (r->whole_collection || r->irreversible || c->selected == DR_EXTENT_UNKNOWN) {
         return r->whole_collection;
     }
     if (c->rows_total <= DR_SMALL_ITEMS_MAX) {
-        return r->earlier_items > 0 || (r->age != NULL && r->age->has_limit && !r->irreversible);
+        return has_age || is_proven;
     }
-    return !r->irreversible && c->selected == DR_EXTENT_COUNTED &&
-           c->rows_total / GROWTH_MAX <= r->earlier_items;
+    return is_proven && (has_age || reads_clock(r)) && c->selected == DR_EXTENT_COUNTED &&
+           c->rows_total <= r->earlier_items * GROWTH_MAX;
+}
+
+bool dr_plan_accept_all(const struct dr_plan *p, const struct dr_collection *c)
+{
+    const bool may = dr_plan_may_take_all(p, c);
+    if (may && !p->request->whole_collection) {
+        dr_warn(p->warnings,
+                c->rows_total > DR_SMALL_ITEMS_MAX ? DR_WARN_DATA_AT_RISK : DR_WARN_TAKES_ALL,
+                "all of %s is due; check that its writers have only paused", c->name);
+    }
+    return may;
 }

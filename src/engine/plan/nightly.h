@@ -8,6 +8,9 @@
 /* Whether the job is made to be repeated: it selects by age or by the clock, is a policy, or has
  * run before. A guard that only saves work or time warns such a job, and does not refuse it. */
 bool dr_plan_is_nightly(const struct dr_plan *p);
+/* For a job that selects every item: dr_plan_may_take_all, with a warning if nobody has consented.
+ */
+bool dr_plan_accept_all(const struct dr_plan *p, const struct dr_collection *c);
 /* Says that no index serves the job, unless it allows a scan. `statement` creates one. */
 void dr_plan_advise_index(struct dr_plan *p, const char *statement);
 

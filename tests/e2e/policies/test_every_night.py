@@ -189,6 +189,19 @@ def only_a_run_that_stands_vouches_for_a_job(db, data):
     run_drover(data, *job, "done = 1", code=REFUSED)
 
 
+def an_earlier_run_does_not_excuse_every_whole_table(db, data):
+    by_age = "--older-than", "30d", "--field", "at"
+    for n, (rows, code, *selection) in enumerate((
+            (20, REFUSED, "--where", "id NOT IN (SELECT id FROM wanted)"), (20, REFUSED, *by_age, "--irreversible"),
+            (2400, REFUSED, "--where", f"at < {CUTOFF}"), (4000, REFUSED, *by_age), (2400, 0, *by_age))):
+        db.fill(f"w{n}", "id int PRIMARY KEY, at int", f"n, iif(n <= {min(rows // 2, 1200)}, {OLD}, {YOUNG})", rows)
+        db.sql(f"DROP TABLE IF EXISTS wanted; CREATE TABLE wanted AS SELECT id FROM w{n} WHERE at = {YOUNG};")
+        job = "sql", "purge", "--url", db.url, "--table", f"w{n}", *selection
+        run_drover(data, *job, "--yes")
+        db.sql(f"DELETE FROM wanted; UPDATE w{n} SET at = {OLD};")
+        assert "data_at_risk" in run_drover(data, *job, "--dry-run", "--json", code=code).stdout or code == REFUSED
+
+
 def a_policy_recalls_its_size_after_empty_nights(db, data):
     db.fill("mails", "id int PRIMARY KEY, sent int", "n, 0")
     data.mkdir()
@@ -228,7 +241,8 @@ def run_store(store, make_place, start, jobs, *cases, why_not=str):
 
 
 run_store("sqlite", Table, lambda folder: contextlib.closing(open_site("sqlite", folder)), 6,
-          only_a_run_that_stands_vouches_for_a_job, a_policy_recalls_its_size_after_empty_nights)
+          only_a_run_that_stands_vouches_for_a_job, an_earlier_run_does_not_excuse_every_whole_table,
+          a_policy_recalls_its_size_after_empty_nights)
 for kind, count in ("postgres", 2), ("mariadb", 0), ("mysql", 0):
     run_store(kind, Table, lambda folder: contextlib.closing(open_site(kind, folder)), count,
               why_not=lambda: why_missing(kind))

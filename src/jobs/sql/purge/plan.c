@@ -64,7 +64,7 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (c->selected != DR_EXTENT_COUNTED) {
         return dr_plan_guard_filter(p, c, "row", err);
     }
-    if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_may_take_all(p, c)) {
+    if (dr_collection_selected(c) == DR_EXTENT_PART || dr_plan_accept_all(p, c)) {
         return DR_OK;
     }
     if (c->sight != DR_SEES_ALL) { /* TRUNCATE and DROP would take the hidden rows too */
