@@ -106,6 +106,11 @@ static enum dr_code make_job(const json_t *keys, const char *url, json_t **out, 
     if (job == NULL) {
         return dr_fail_text(err);
     }
+    /* As on the command line, unlinking one child does not ask for the deletion of the others. */
+    if (json_object_get(job, "set_null") != NULL && json_object_get(job, "kind") == NULL &&
+        json_object_get(job, "tenant") == NULL && json_object_get(job, "with_children") == NULL) {
+        (void)json_object_set_new(job, "with_children", json_false());
+    }
     DR_TRY(choose_kind(job, url, &kind, err));
     if (kind == NULL) {
         return DR_OK;

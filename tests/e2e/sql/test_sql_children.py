@@ -5,6 +5,7 @@
 
 Its options say all that a job file can, it names what it leaves, and it copes with limited logins and servers."""
 import json
+import pathlib
 import re
 import shutil
 import sys
@@ -55,6 +56,19 @@ def the_advised_option_unlinks_children(site):
         site.purge("refresh", "id < 3", *more, *options)
         same(site.rows("tokens", "source IS NULL", "id"), ["1", "2"])
         roll_back(site, before, "refresh", "tokens")
+
+
+@case("sqlite")
+def a_policy_that_only_unlinks_deletes_no_child(site):
+    site.fill("users", "id int PRIMARY KEY", "n", 4)
+    site.fill("notes", "id int PRIMARY KEY, author int REFERENCES users", "n, n", 2)
+    site.fill("orders", "id int PRIMARY KEY, buyer int REFERENCES users", "n, n", 1)
+    path = pathlib.Path(f"{site.folder}-policies.json")
+    policy = {"store": site.url, "table": "users", "where": "id < 3", "set_null": ["notes.author"],
+              "schedule": "@daily"}
+    path.write_text(json.dumps({"policies": {"p": policy}}))
+    site.drover("--policies", path, "policy", "run", "p", "--yes")
+    same(content(site, "users", "notes", "orders"), [["1", "3", "4"], ["1|1", "2|"], ["1|1"]])
 
 
 @case("sqlite", "postgres", long=ALL)
