@@ -7,12 +7,14 @@ import fcntl
 import json
 import os
 import pty
+import random
 import re
 import select
 import signal
 import subprocess
 import sys
 import termios
+import time
 from pathlib import Path
 
 import paths  # noqa: F401
@@ -125,6 +127,25 @@ def policies_run_beside_a_purge_and_each_ending_is_sent_once(db):
     same([db.size(table) for table in "abc"], [1, 1, 1])
     sent = [event["id"] for event in json.loads("[" + re.sub(r"}\s*{", "},{", log.read_text()) + "]")]
     same((len(sent), len(set(sent))), (3, 3))
+
+
+@case(long=("sqlite", "postgres"))
+def rivals_are_killed_at_random(db):
+    dice = random.Random(1)
+    for table in "abc":
+        with db.deleting(table, *db.words(table, "--rate", "150", "--batch-max", "5")):
+            pass
+    for verb, size, count in ("run", 1, "done"), ("rollback", 600, "undone"):
+        for _ in range(8):
+            with contextlib.ExitStack() as stack:
+                for process in [stack.enter_context(running(DROVER, "--data", db.data, verb, op, "--yes"))
+                                for op in dice.sample("112233", 6)]:
+                    time.sleep(dice.random() / 6)  # the moment of the kill
+                    process.kill()
+                    assert process.wait() in (0, BUSY, -signal.SIGKILL), process.returncode
+        for op, table in zip("123", "abc"):
+            db.drover(verb, op, "--yes")
+            same((db.size(table), db.status(op)["items"][count]), (size, 599))
 
 
 def press_ctrl_c(db, table, answer, *words):

@@ -126,6 +126,25 @@ def an_open_transaction_wins(db):
     same((outcomes(db), len(db.rows("t"))), (["failed"], 200))
 
 
+@case(long=("mariadb",))
+def innodb_is_interrupted_and_resumed(db):
+    def is_rebuilding():
+        return db.sql("SELECT 1 FROM information_schema.PROCESSLIST WHERE INFO LIKE 'ALTER%';").strip()
+
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, a char(200), b char(200), KEY (a), KEY (b));"
+           " INSERT INTO t SELECT seq, seq, seq FROM seq_1_to_150000;")
+    before = bytes_on_disk(db, "t")
+    for words, number in ((*db.job("t", "id < 50000"), "--reclaim"), signal.SIGINT), (("run", "1"), signal.SIGKILL):
+        with running(DROVER, "--data", db.data, *words) as drover:
+            until(lambda: is_rebuilding() or drover.poll() is not None)
+            drover.send_signal(number)
+            drover.wait(PATIENCE_S)
+        assert number == signal.SIGKILL or not is_rebuilding()
+    db.drover("run", "1")
+    same((outcomes(db), list(Path(db.folder).rglob("#sql*"))), (["rebuilt"], []))
+    assert bytes_on_disk(db, "t") < before
+
+
 def child_of(pid):
     for status in Path("/proc").glob("[0-9]*/status"):
         with contextlib.suppress(OSError):
