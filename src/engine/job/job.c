@@ -24,6 +24,7 @@
 #include "engine/plan/warnings.h"
 #include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
+#include "engine/request/protect.h"
 #include "engine/secrecy/secrecy.h"
 #include "obs/log.h"
 #include "sql/db/sqldb_catalog.h"
@@ -271,6 +272,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     *place_out = DR_AT_NOTHING;
     DR_TRY(dr_request_resolve(p->request, p->survey, err));
     DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
+    DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
     uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));

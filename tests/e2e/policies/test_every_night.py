@@ -168,8 +168,8 @@ def run_nights(make_place, server, data, seed):
             place.put(items)
         if seed == 0 and night == "backlog" and make_place in (Documents, Hashes, Points):
             assert "closed" in run_drover(data, *command_of(place, "colsed"), "--yes", code=REFUSED).stderr
-            assert "closed" in run_drover(data, *command_of(place, "ended"), "--dry-run", "--json",
-                                          code=REFUSED * (make_place is Documents)).stdout
+            run = run_drover(data, *command_of(place, "ended"), "--dry-run", code=REFUSED * (make_place is Documents))
+            assert "closed" in run.stdout + run.stderr, run
         staying = place.staying()
         run_drover(data, *words, "--yes")
         same(place.ids(), staying, night)
