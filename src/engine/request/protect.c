@@ -93,6 +93,7 @@ void dr_protect_add_names(json_t *names, const char *catalog, const char *databa
 json_t *dr_protect_names(const struct dr_request *r, const char *catalog)
 {
     json_t *names = json_array();
+    catalog = r->source_op > 0 ? NULL : catalog; /* rows may return to a protected database */
     dr_protect_add_names(names, catalog, r->database, NULL);
     for (uint32_t i = 0; i < r->collections.count; i++) {
         dr_protect_add_names(names, catalog, r->database, r->collections.name[i]);
