@@ -11,14 +11,19 @@ want=""
 optional=""
 libraries="libhiredis-dev libmicrohttpd-dev libmongoc-dev libssl-dev libmariadb-dev libpq-dev libcurl4-openssl-dev libexpat1-dev libraft-dev libuv1-dev libgrpc-dev libprotobuf-c-dev protobuf-c-compiler"
 for_tests="ninja-build mold libcmocka-dev libfaketime sqlite3 jq python3 python3-yaml python3-jsonschema redis-server redis-tools curl mariadb-server mariadb-client postgresql postgresql-client openssl iproute2 git"
+case $(cat /etc/debian_version 2>/dev/null) in
+12*) repack=postgresql-15-repack ;;
+13*) repack=postgresql-17-repack ;;
+*) repack="" ;;
+esac
 for task in "$@"; do
     case "$task" in
     build) want="$want gcc libc6-dev make cmake pkg-config libsqlite3-dev libjansson-dev libyaml-dev libzstd-dev libxxhash-dev libsodium-dev libunistring-dev tzdata" ;;
     test) want="$want $for_tests" ;;
-    test-all) want="$want $for_tests ccache debootstrap zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
+    test-all) want="$want $for_tests $repack ccache debootstrap zsh fish clang libclang-rt-dev mariadb-plugin-spider nodejs npm nutcracker pgbouncer sysbench python3-django python3-psycopg2 python3-mysqldb chromium fonts-dejavu-core" ;;
     check) want="$want clang-format clang-tidy cppcheck flake8 mypy shellcheck clang libclang-rt-dev" ;;
     package) want="$want dpkg-dev patchelf" ;;
-    demo) want="$want sqlite3" ;;
+    demo) want="$want sqlite3 ninja-build" ;;
     bench) want="$want hyperfine time percona-toolkit sysbench python3-pymysql python3-psycopg2 python3-mysqldb etcd-server etcd-client" ;;
     *) echo "deps.sh: unknown task '$task'" >&2; exit 2 ;;
     esac
