@@ -11,6 +11,8 @@ bool dr_plan_is_nightly(const struct dr_plan *p);
 /* For a job that selects every item: dr_plan_may_take_all, with a warning if nobody has consented.
  */
 bool dr_plan_accept_all(const struct dr_plan *p, const struct dr_collection *c);
+/* The SQL expression of a planned job as it is evaluated, without comments; "" if it has none. */
+const char *dr_plan_evaluated_where(const json_t *job);
 /* Says that no index serves the job, unless it allows a scan. `statement` creates one. */
 void dr_plan_advise_index(struct dr_plan *p, const char *statement);
 

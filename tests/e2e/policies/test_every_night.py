@@ -163,7 +163,7 @@ def run_nights(make_place, server, data, seed):
         (data / "policies.json").write_text(json.dumps({"policies": {"p": {**place.keys, "schedule": "@daily"}}}))
         words = ["policy", "run", "p"]
     for night in "backlog", "empty", *dice.sample(("ordinary", "all due") * (1 + IS_LONG), 2 + 2 * IS_LONG), "empty":
-        written = {"backlog": [OLD] * 30 + [young] * 50, "ordinary": [OLD] + [young] * 40}.get(night, [])
+        written = {"backlog": [OLD] * 30 + [young] * 50, "ordinary": [OLD] + [young] * 20}.get(night, [])
         if items := dict.fromkeys(place.ids(), OLD) if night == "all due" else dict(zip(numbers, written)):
             place.put(items)
         if seed == 0 and night == "backlog" and make_place in (Documents, Hashes, Points):
@@ -193,12 +193,14 @@ def an_earlier_run_does_not_excuse_every_whole_table(db, data):
     by_age = "--older-than", "30d", "--field", "at"
     for n, (rows, code, *selection) in enumerate((
             (20, REFUSED, "--where", "id NOT IN (SELECT id FROM wanted)"), (20, REFUSED, *by_age, "--irreversible"),
+            (20, REFUSED, "--where", "id > 0 -- that aren't wanted\nAND id NOT IN (SELECT id FROM wanted)"),
+            (20, 0, "--where", f"at < {CUTOFF}"), (400, REFUSED, "--where", f"id < 3 OR at = {OLD} + 1"),
             (2400, REFUSED, "--where", f"at < {CUTOFF}"), (4000, REFUSED, *by_age), (2400, 0, *by_age))):
         db.fill(f"w{n}", "id int PRIMARY KEY, at int", f"n, iif(n <= {min(rows // 2, 1200)}, {OLD}, {YOUNG})", rows)
         db.sql(f"DROP TABLE IF EXISTS wanted; CREATE TABLE wanted AS SELECT id FROM w{n} WHERE at = {YOUNG};")
         job = "sql", "purge", "--url", db.url, "--table", f"w{n}", *selection
         run_drover(data, *job, "--yes")
-        db.sql(f"DELETE FROM wanted; UPDATE w{n} SET at = {OLD};")
+        db.sql(f"DELETE FROM wanted; UPDATE w{n} SET at = {OLD} + 1;")
         assert "data_at_risk" in run_drover(data, *job, "--dry-run", "--json", code=code).stdout or code == REFUSED
 
 
