@@ -11,7 +11,9 @@
 #include "engine/kind.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/nightly.h"
 #include "engine/queue/neighbours.h"
+#include "sql/text/sqltext.h"
 #include "store/identity.h"
 #include "store/sharded.h"
 
@@ -40,6 +42,7 @@ static void add_table(json_t *tables, const char *url, const char *database, con
     }
 }
 
+/* The first one also has the job's "where". */
 static json_t *list_tables(const char *url, const char *database, const json_t *job,
                            const json_t *summary)
 {
@@ -62,6 +65,8 @@ static json_t *list_tables(const char *url, const char *database, const json_t *
     if (json_array_size(tables) == 0 || strchr(target, '.') != NULL) {
         add_table(tables, url, database, NULL, target);
     }
+    (void)json_object_set_new(json_array_get(tables, 0), "where",
+                              json_string(dr_plan_evaluated_where(job)));
     if (dr_json_get_text(job, "dest") != NULL) {
         add_table(tables, dr_json_get_text(job, "dest"), "", dr_json_get_text(job, "dest_database"),
                   dr_json_get_text(job, "dest_table"));
@@ -91,14 +96,18 @@ static const char *without_schema(const char *name)
     return dot != NULL ? dot + 1 : name;
 }
 
-static bool is_same_table(const json_t *a, const json_t *b)
+/* A job also needs the tables that its condition reads, or the other job would change its answer.
+ */
+static bool overlaps(const json_t *a, const json_t *b)
 {
     const char *a_url = dr_json_get_string(a, "url"), *b_url = dr_json_get_string(b, "url");
     const char *a_name = dr_json_get_string(a, "name"), *b_name = dr_json_get_string(b, "name");
     if (strcmp(a_url, DR_SHARDED_URL) == 0 || strcmp(b_url, DR_SHARDED_URL) == 0) {
         return strcasecmp(without_schema(a_name), without_schema(b_name)) == 0; /* or its front */
     }
-    return strcasecmp(a_name, b_name) == 0 &&
+    return (strcasecmp(a_name, b_name) == 0 ||
+            dr_sql_reads_table(dr_json_get_string(a, "where"), without_schema(b_name)) ||
+            dr_sql_reads_table(dr_json_get_string(b, "where"), without_schema(a_name))) &&
            (strcmp(a_url, b_url) == 0 || dr_url_is_same_place(a_url, b_url) ||
             dr_identity_shares_word(dr_json_get_string(a, "database"),
                                     dr_json_get_string(b, "database")));
@@ -122,12 +131,12 @@ static enum dr_code refuse_overlap(void *arg, const struct dr_op *op, struct dr_
     for (size_t i = 0; i < json_array_size(a->tables); i++) {
         const json_t *table = json_array_get(a->tables, i);
         for (size_t k = 0; k < json_array_size(taken); k++) {
-            if (is_same_table(table, json_array_get(taken, k))) {
+            if (overlaps(table, json_array_get(taken, k))) {
                 return dr_fail(err, DR_BUSY,
                                "%s is in use by another drover (%s, operation %lld), which drover "
                                "stop %lld would end",
-                               dr_json_get_string(table, "name"), holder, (long long)op->id,
-                               (long long)op->id);
+                               dr_json_get_string(json_array_get(taken, k), "name"), holder,
+                               (long long)op->id, (long long)op->id);
             }
         }
     }

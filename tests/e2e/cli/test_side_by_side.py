@@ -104,6 +104,15 @@ def each_survives_the_kill_of_the_other(db):
     same(db.size("a"), 600)
 
 
+@case("sqlite", long=("postgres", "mariadb"))
+def a_table_that_a_condition_reads_is_in_use(db):
+    reading = [word.replace("id > 1", "id > 1 AND id IN (SELECT id FROM b)") for word in db.words("a", *SLOW)]
+    with db.deleting("a", *reading):
+        db.drover(*db.words("b"), code=BUSY)
+    with db.deleting("b"):
+        db.drover(*reading, code=BUSY)
+
+
 @case("sqlite")
 def a_rollback_waits_only_for_its_table(db):
     db.purge("a", "id > 500")
