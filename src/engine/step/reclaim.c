@@ -50,20 +50,16 @@ static bool wait_for_server(void *arg)
 
 /* VACUUM renumbers the rows of a table without a key, and a purge of one keeps its place by them.
  */
-static enum dr_code refuse_beside_keyless(void *arg, const struct dr_op *op, struct dr_err *err)
+static enum dr_code refuse_beside_others(void *arg, const struct dr_op *op, struct dr_err *err)
 {
     const struct dr_step_run *run = arg;
-    DR_AUTO(json) json_t *job = NULL;
-    if (op->id == run->lease->op_id || op->ended_at != 0 || op->wish == DR_WISH_HOLD ||
+    if (op->id == run->lease->op_id || op->ended_at != 0 ||
         !dr_url_is_same_place(op->store_url, run->lease->store_url)) {
         return DR_OK;
     }
-    DR_TRY(dr_job_read_stored(run->env->queue, op->id, &job, err));
-    return dr_json_get_flag(job, "allow_no_key")
-               ? dr_fail(err, DR_REFUSED,
-                         "VACUUM would renumber the rows of the unfinished operation %lld",
-                         (long long)op->id)
-               : DR_OK;
+    return dr_fail(err, DR_REFUSED,
+                   "VACUUM could renumber the rows of operation %lld; finish or stop that first",
+                   (long long)op->id);
 }
 
 static enum dr_code rebuild(struct dr_step_run *run, struct dr_reclaim *r,
@@ -74,7 +70,7 @@ static enum dr_code rebuild(struct dr_step_run *run, struct dr_reclaim *r,
     DR_AUTO(json) json_t *summary = NULL;
     DR_TRY(dr_queue_op(q, run->lease->op_id, &op, err));
     DR_TRY(dr_job_read_summary(q, op.id, &summary, err));
-    DR_TRY(dr_url_is_file(r->url) ? dr_each_unsettled_op(q, refuse_beside_keyless, run, err)
+    DR_TRY(dr_url_is_file(r->url) ? dr_each_unsettled_op(q, refuse_beside_others, run, err)
                                   : DR_OK);
     const uint64_t planned = dr_json_get_count(summary, "estimated");
     const double share = planned > 0 ? (double)op.items_done / (double)planned : 0;

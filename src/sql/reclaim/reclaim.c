@@ -2,6 +2,8 @@
 /* Decides whether a rebuild is due, and does SQLite's. On the thread of the connection. */
 #include "sql/reclaim/reclaim_private.h"
 
+#include <text/sql/reclaim/indexed_by_rowid.sql.h>
+
 #include "base/file.h"
 
 enum { GAIN_BYTES_MIN = 1000 * 1000, GAIN_PERCENT_MIN = 20, SIZE_TEXT_BYTES = 32 };
@@ -55,7 +57,14 @@ static void check_file(struct dr_sql_script *x, const struct dr_reclaim *r,
                        struct dr_reclaim_check *out)
 {
     const struct dr_sql_rows files = dr_sql_query(x, "PRAGMA database_list");
-    out->method = "VACUUM, which locks the whole file meanwhile";
+    const struct dr_sql_rows indexes = dr_sql_query(x, "%s", indexed_by_rowid_sql);
+    if (indexes.count > 0) {
+        out->obstacle = dr_sql_format(x,
+                                      "VACUUM could renumber the rows of the full-text index %s; "
+                                      "give its table an INTEGER PRIMARY KEY",
+                                      dr_sql_cell(&indexes, 0, 0));
+    }
+    out->method = "VACUUM, which locks the whole file and may renumber rowids";
     out->privilege = x->info->is_read_only ? "write access to the file" : NULL;
     out->bytes = bytes_of_pages(x, "page_count");
     out->room_bytes = reclaim_room_at(dr_sql_cell(&files, 0, 2));

@@ -79,6 +79,29 @@ def rows_without_a_key_come_back(db):
 
 
 @case("sqlite")
+def rowids_that_a_full_text_index_needs_stay(db):
+    fill(db, "t")
+    db.sql("CREATE TABLE texts (body); INSERT INTO texts (rowid, body) VALUES (2, 'two'), (3, 'three');"
+           " CREATE VIRTUAL TABLE words USING fts5(body, content='texts');"
+           " INSERT INTO words (words) VALUES ('rebuild');")
+    db.purge("t", MOST, "--reclaim", batch=1000)
+    same((outcomes(db), db.rows("words", "words MATCH 'two'")), (["failed"], ["two"]))
+
+
+@case("sqlite")
+def rowids_that_a_saved_plan_needs_stay(db):
+    fill(db, "t")
+    db.sql("CREATE TABLE log (n); INSERT INTO log (rowid, n) VALUES (7, 1), (9, 2);")
+    purge, job = db.job("t", MOST), Path(f"{db.folder}-job.json")
+    job.write_text(json.dumps({"kind": "sql.purge", "store": db.url, "table": "log",
+                               "where": "n IN (SELECT min(n) FROM log)", "allow_scan": True}))
+    db.drover("plan", job, "--save")
+    db.drover(*purge, "--reclaim")
+    db.drover("run", "1", "--yes")
+    same(db.rows("log"), ["2"])
+
+
+@case("sqlite")
 def a_policy_reclaims_under_a_legal_hold(db):
     db.sql("PRAGMA journal_mode = WAL;")
     fill(db, "t")
