@@ -239,11 +239,13 @@ static void blank_frame(char *text)
     }
 }
 
+/* "#17" may be an id as well as a comment, so it stays and is refused. */
 static void blank_comments(char *text)
 {
     for (char *line = text; *line != '\0'; line = next_line(line)) {
         char *sign = line + strcspn(line, "#\"|\n");
-        if (*sign == '#' && (sign == line || isblank((unsigned char)sign[-1]))) {
+        if (*sign == '#' && !dr_is_digit(sign[1]) &&
+            (sign == line || isblank((unsigned char)sign[-1]))) {
             memset(sign, ' ', strcspn(sign, "\n"));
         }
     }
@@ -274,9 +276,6 @@ enum dr_code selection_csv_read(struct selection_list *l, const char *text, stru
         return rc;
     }
     blank_comments(clean);
-    if (clean[strspn(clean, " \t\n")] == '\0' && isdigit((unsigned char)text[1])) {
-        return rc; /* every id is written as #17 */
-    }
     if (l->parts == 1 && l->heading[0] == NULL) {
         split_only_line(clean);
     }

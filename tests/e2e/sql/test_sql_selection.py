@@ -221,7 +221,7 @@ def files_are_read_as_spreadsheets_save_them(db):
                               (table.encode("cp1252"),), ("sep=|\nname|id\na|2\nb|3\n",), ("Order number\n2.0\n003\n",),
                               ('Export of 2024\n\nuser_id\tid\n7\t="2"\n8\t3\nuser_id\tid\n',),
                               ("7,2\n8,3\n", "--keys-column", "id=2"), ("a,Nr\n7,2\n8,3\n", "--keys-column", "id=nr"),
-                              (" id \n----\n  2\n  3\n(2 rows)\n\n",), ("# old, unused\n2 # Ann\n#4\n3\n",),
+                              (" id \n----\n  2\n  3\n(2 rows)\n\n",), ("# old, unused\n2 # Ann\n# 4\n3\n",),
                               (" a | id\n---+---\n 7 |  2\n 8 |  3\n(2 rows)\n",), ("2, 3, 1042\n",),
                               ("+----+\n| id |\n+----+\n|  2 |\n|  3 |\n+----+\n2 rows in set (0.00 sec)\n",),
                               ("user_id\n2\n3\n", "--keys-column", "user_id", "--allow-scan")):
@@ -231,6 +231,7 @@ def files_are_read_as_spreadsheets_save_them(db):
     for content, named in (("id\n2\n1.2E+15\n", "line 3"), ("2\n1,234\n", "line 2"), ("2\n3x\n", "line 2"),
                            ("7,2\n8,3\n", "--keys-column"), ("user_id\n2\n", "--keys-column user_id"),
                            ("1,234\n", "line 1"), ("7, 2\n8, 3\n", "line 1"), ("#2\n#3\n", "line 1"),
+                           ("4\n#3\n", "line 2"),
                            ('a,id\n"b,2\n', "line 2"), ("a,id\nb,2\nc,3,4\n", "line 3"), ("id,id\n2,3\n", "line 1")):
         assert named in purge_listed(db, "sheet", content, code=INPUT), content
     purge_listed(db, "sheet", "2\n", "--keys-column", "user_id", code=REFUSED)
