@@ -159,7 +159,8 @@ static enum dr_sql_unlinking find_unlinking(const struct sql_effects *e, const c
             return DR_UNLINKS_PERHAPS;
         }
     }
-    return sql_rows_does(e, SQL_DELETES, child) ? DR_UNLINKS_PERHAPS : DR_UNLINKS_BY_NULL;
+    return e->is_conditional || sql_rows_does(e, SQL_DELETES, child) ? DR_UNLINKS_PERHAPS
+                                                                     : DR_UNLINKS_BY_NULL;
 }
 
 enum dr_code dr_sql_loader_unlinks(struct dr_sql_loader *loader, const struct dr_sql_table *parent,

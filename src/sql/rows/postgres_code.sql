@@ -7,7 +7,7 @@ SELECT (CASE WHEN tgrelid IN (TABLE tree) THEN t.relname ELSE c.relname END)::te
        concat_ws(' ', CASE tgtype & 3 WHEN 3 THEN 'before' END, CASE tgtype & 4 WHEN 4 THEN 'insert' END,
                  CASE tgtype & 8 WHEN 8 THEN 'delete' END, CASE tgtype & 16 WHEN 16 THEN 'update' END),
        concat(CASE WHEN lanname NOT IN ('plpgsql', 'internal') AND prosrc <> 'moddatetime' THEN 'execute ' END,
-              prosrc, chr(10), replace(encode(tgargs, 'escape'), '\000', ' ')), tgname
+              prosrc, chr(10), replace(encode(tgargs, 'escape'), '\000', ' '), CASE WHEN tgqual IS NOT NULL THEN ' when' END), tgname
 FROM t, pg_trigger JOIN pg_class c ON c.oid = tgrelid JOIN pg_proc f ON f.oid = tgfoid JOIN pg_language l ON l.oid = prolang
 WHERE NOT tgisinternal AND tgenabled IN ('O', 'A') AND (tgrelid IN (TABLE tree) OR c.relname <> t.relname AND NOT c.relispartition)
 UNION

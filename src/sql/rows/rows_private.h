@@ -239,7 +239,8 @@ struct sql_write {
 struct sql_effects {
     struct sql_write *at;
     size_t count, room;
-    bool is_unclear; /* some code is hidden, or builds its statements */
+    bool is_unclear;     /* some code is hidden, or builds its statements */
+    bool is_conditional; /* some code with an UPDATE has IF, WHEN or AND */
     /* The code of BEFORE triggers, which have many ways to set a value. If unclear, all code. */
     const char *words;
 };

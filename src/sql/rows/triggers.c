@@ -184,6 +184,8 @@ static void read_piece(struct reader *x, struct piece *p, bool is_own)
     p->is_read = true;
     x->effects->is_unclear |=
         code[0] == '\0' || dr_sql_scan_find(dialect, code, "execute plpy") != NULL;
+    x->effects->is_conditional |= dr_sql_scan_find(dialect, code, "update") != NULL &&
+                                  dr_sql_scan_find(dialect, code, "if when and") != NULL;
     (void)reach(x, code, ON_CALL);
     read_code(x, p, code);
     for (; *code != '\0'; code++) {

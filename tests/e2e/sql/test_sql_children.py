@@ -58,6 +58,19 @@ def the_advised_option_unlinks_children(site):
         roll_back(site, before, "refresh", "tokens")
 
 
+@case("sqlite", "postgres")
+def a_conditional_trigger_only_gets_a_warning(site):
+    site.fill("jobs", "id int PRIMARY KEY", "n", 4)
+    site.fill("schedules", "id int PRIMARY KEY, job int REFERENCES jobs", "n, n", 4)
+    body = "BEGIN UPDATE schedules SET job = NULL WHERE job = OLD.id; END"
+    if site.dialect == "postgres":
+        site.sql(f"CREATE FUNCTION unlink() RETURNS trigger LANGUAGE plpgsql AS '{body[:-3]} RETURN OLD; END'")
+        body = "EXECUTE FUNCTION unlink()"
+    site.sql(f"CREATE TRIGGER unlink BEFORE DELETE ON jobs FOR EACH ROW WHEN (OLD.id > 3) {body};")
+    same(options_in(site.purge("jobs", "id < 3", CHILDREN, "--allow-triggers")), ["--set-null", "schedules.job"])
+    same(counts(site, "jobs", "schedules"), [2, 2])
+
+
 @case("sqlite")
 def a_policy_that_only_unlinks_deletes_no_child(site):
     site.fill("users", "id int PRIMARY KEY", "n", 4)
