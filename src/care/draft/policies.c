@@ -20,7 +20,6 @@ static const char heading[] =
     "policies:\n";
 
 #define SCAN_LINE "    allow_scan: true  # each run reads everything; an index avoids that\n"
-#define WHOLE_LINE "    whole_collection: true  # CHECK THE AGE: today it selects everything\n"
 
 static int compare_sizes(const void *a, const void *b)
 {
@@ -129,13 +128,13 @@ static void add_schedule(struct dr_str *out, size_t number)
                 (FIRST_HOUR + minutes / 60) % 24);
 }
 
-/* Adds the policy with the fewest consents that let its plan pass, or else the plan's refusal. The
+/* Adds the policy if its plan passes, with a scan if need be, or else the plan's refusal. The
  * text has no password, so the plan takes `url`. */
 static void add_if_planned(struct dr_str *out, const char *url, const json_t *table,
                            const char *keys, const struct dr_draft_judge *judge, json_t **used)
 {
-    static const char *const consents[] = {"", WHOLE_LINE, SCAN_LINE, (SCAN_LINE WHOLE_LINE)};
-    struct dr_err first = {0};
+    static const char *const consents[] = {"", SCAN_LINE};
+    struct dr_err last = {0};
     for (size_t i = 0; i < sizeof consents / sizeof consents[0]; i++) {
         DR_AUTO(free) char *text = dr_asprintf("%s%s", keys, consents[i]);
         struct dr_yaml *file = NULL;
@@ -151,12 +150,12 @@ static void add_if_planned(struct dr_str *out, const char *url, const json_t *ta
             dr_str_add(out, text);
             return;
         }
-        first = i == 0 ? why : first;
+        last = why;
         if (rc != DR_REFUSED) {
             break;
         }
     }
-    draft_add_key(out, "  #   ", "It gets no policy, because the plan fails", first.msg);
+    draft_add_key(out, "  #   ", "It gets no policy, because the plan fails", last.msg);
 }
 
 /* A prefix has only letters, _ and -, and ends with : or /. */
@@ -218,7 +217,9 @@ static bool describes_schema(const json_t *table)
     const char *name = name_of(table);
     return dr_outline_has_word(name, "migration migrations flyway databasechangelog schema_version "
                                      "schema_versions db_version databasechangeloglock") ||
-           (dr_json_get_count(table, "rows") <= 1 && dr_outline_has_word(name, "version schema"));
+           (dr_json_get_count(table, "rows") <= 1 &&
+            json_array_size(json_object_get(table, "key")) <= 1 &&
+            dr_outline_has_word(name, "version schema"));
 }
 
 static void add_tables(struct dr_str *out, const char *url, const json_t *outline,

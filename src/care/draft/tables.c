@@ -169,7 +169,7 @@ bool draft_holds_users(const json_t *table)
     const bool is_log = dr_outline_has_word(
         word, "log auditlog event history audit attempt session token reset code request message "
               "mail email notification outbox queue job order invoice payment comment visit call "
-              "sms invitation run execution task build deployment");
+              "sms invitation run execution task instance build deployment");
     const json_t *columns = json_object_get(table, "columns");
     const json_t *children = json_object_get(table, "children");
     bool holds = dr_guess_holds_people(name_of(table)) ||
