@@ -362,6 +362,6 @@ enum { DR_UNIT_WARNING_BYTES = 256 };
 /* Writes the warning about a time span without a unit; false when the option needs none. */
 bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_bytes);
 /* Adds the warnings to a request, whose plan and confirmation then show them. */
-void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r, struct dr_err *err);
+void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r);
 /* Prints the warnings of a command that makes no plan, and those about its configuration. */
 void dr_cli_print_unit_warnings(const struct dr_cli *c);

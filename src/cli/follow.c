@@ -470,6 +470,13 @@ static uint64_t count_planned(struct dr_queue *q, const struct dr_op *op)
 }
 
 /* One line for people: what happened, to how much, and what may come next. */
+static bool is_move(struct dr_queue *q, const struct dr_op *op)
+{
+    DR_AUTO(json) json_t *job = NULL;
+    return dr_job_read_stored(q, op->id, &job, &(struct dr_err){0}) == DR_OK &&
+           dr_json_get_text(job, "dest") != NULL;
+}
+
 static void say_ending(struct dr_cli *c, const struct dr_op *op)
 {
     char done[DR_SHOW_ITEMS_BYTES];
@@ -486,7 +493,9 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
                     dr_show_undo_counts(&rest, counts));
     } else if (op->items_done > 0 || (!op->is_atomic && dr_show_has_count(op))) {
         dr_str_addf(&what, "%s %s%s, ", dr_show_items(op, op->items_done, done),
-                    op->source_op != 0 ? "in place" : dr_kinds_words(op->kind)->done,
+                    op->source_op != 0                      ? "in place"
+                    : !c->is_quiet && is_move(c->queue, op) ? "moved"
+                                                            : dr_kinds_words(op->kind)->done,
                     dr_show_undo_counts(op, counts));
     } else {
         const uint64_t planned = count_planned(c->queue, op);

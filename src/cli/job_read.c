@@ -98,6 +98,6 @@ enum dr_code dr_cli_parse_job(struct dr_cli *c, json_t *job, const char *name,
     }
     DR_TRY(rc);
     dr_cli_reword_warnings(c, out->request);
-    dr_cli_add_unit_warnings(c, out->request, err);
+    dr_cli_add_unit_warnings(c, out->request);
     return DR_OK;
 }

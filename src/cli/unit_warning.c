@@ -35,7 +35,7 @@ bool dr_cli_unit_warning(const struct dr_given *given, char *buf, size_t buf_byt
     return true;
 }
 
-void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r, struct dr_err *err)
+void dr_cli_add_unit_warnings(const struct dr_cli *c, struct dr_request *r)
 {
     char text[DR_UNIT_WARNING_BYTES];
     for (uint32_t i = 0; i < c->args->given_count; i++) {

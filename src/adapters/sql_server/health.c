@@ -317,16 +317,21 @@ void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings
         enum sql_store_brake brake;
         const char *text;
     } all[] = {
-        {SQL_STORE_BRAKE_LAG, "the lag of standbys cannot be read (grant pg_monitor)"},
-        {SQL_STORE_BRAKE_HISTORY, "InnoDB's history length cannot be read (grant PROCESS)"},
-        {SQL_STORE_BRAKE_SLOTS, "replication slots cannot be read (grant pg_monitor)"},
-        {SQL_STORE_BRAKE_VACUUM, "running vacuums cannot be read (grant pg_monitor)"},
-        {SQL_STORE_BRAKE_HORIZON, "the age of snapshots cannot be read (grant pg_monitor)"},
-        {SQL_STORE_BRAKE_WAITS, "waiting sessions cannot be read (grant PROCESS or pg_monitor)"},
+        {SQL_STORE_BRAKE_LAG, "the lag of standbys"},
+        {SQL_STORE_BRAKE_HISTORY, "InnoDB's history length"},
+        {SQL_STORE_BRAKE_SLOTS, "replication slots"},
+        {SQL_STORE_BRAKE_VACUUM, "running vacuums"},
+        {SQL_STORE_BRAKE_HORIZON, "the age of snapshots"},
+        {SQL_STORE_BRAKE_WAITS, "waiting sessions"},
     };
+    DR_AUTO(str) struct dr_str names = {0};
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if ((s->blind & all[i].brake) != 0) {
-            dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED, "%s", all[i].text);
+            dr_str_addf(&names, "%s%s", names.len > 0 ? ", " : "", all[i].text);
         }
+    }
+    if (names.len > 0) {
+        dr_warn(warnings, DR_WARN_HEALTH_UNWATCHED, "grant %s to watch %s",
+                s->is_pg ? "pg_monitor" : "PROCESS", names.data);
     }
 }

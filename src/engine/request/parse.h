@@ -9,7 +9,7 @@ enum { DR_ARCHIVE_DAYS_DEFAULT = 30 };
 #define DR_DRIFT_DEFAULT 0.5
 
 /* Warns about decomposed accents and invisible blanks in what r->json selects by. */
-void dr_request_check_spelling(struct dr_request *r, struct dr_err *err);
+void dr_request_check_spelling(struct dr_request *r);
 /* A required name of a database or collection, copied into the arena. */
 void dr_request_read_name(struct dr_jr *jr, const char *key, struct dr_arena *a, const char **out);
 /* Reads keys with DR_KEY_READ into r->details: a flag into a bool, a count or seconds into a

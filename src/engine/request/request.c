@@ -247,7 +247,7 @@ static enum dr_code fill_request(const json_t *job, const char *name, struct dr_
     if (r->json == NULL) {
         r->json = json_deep_copy(job);
     }
-    dr_request_check_spelling(r, err);
+    dr_request_check_spelling(r);
     return DR_OK;
 }
 

@@ -42,7 +42,7 @@ static const char *oddity_of(json_t *j, bool is_name)
     return found;
 }
 
-void dr_request_check_spelling(struct dr_request *r, struct dr_err *err)
+void dr_request_check_spelling(struct dr_request *r)
 {
     DR_AUTO(json) json_t *shown = dr_kind_key_pick_shown(r->kind, r->json);
     const char *key;

@@ -70,8 +70,10 @@ const char *dr_sql_advise_index(const struct dr_sql_table *t, const char *where,
     const struct dr_sql_column *c = &t->column[chosen];
     const char *column = quote(t, c->name, a);
     if (t->dialect == DR_SQL_POSTGRES) {
-        return dr_arena_printf(a, "CREATE INDEX CONCURRENTLY ON %s (%s);",
-                               t->is_partitioned ? "EACH_PARTITION" : t->quoted, column);
+        return dr_arena_printf(a,
+                               t->is_partitioned ? "CREATE INDEX ON %s (%s); -- blocks writes"
+                                                 : "CREATE INDEX CONCURRENTLY ON %s (%s);",
+                               t->quoted, column);
     }
     const char *table = quote(t, t->name, a);
     if (t->dialect == DR_SQL_SQLITE) {

@@ -126,8 +126,8 @@ static void warn_of_optional_keys(struct dr_plan *p)
         dr_str_addf(&names, "%s%s", i > 0 ? " " : "", json_string_value(json_array_get(keys, i)));
     }
     dr_warn(p->warnings, DR_WARN_NULLABLE_KEY,
-            "rows that a plain DELETE would not delete go through nullable keys; to keep "
-            "them, add %s%s. For a person, use drover subject erase",
+            "children with a nullable key are deleted too; to keep them, add %s%s. For a person, "
+            "use drover subject erase",
             dr_plan_take_text(p, &names), count > KEYS_NAMED_MAX ? ", and more" : "");
 }
 

@@ -49,7 +49,7 @@ static const char *advice_of(struct family_db *db, const struct family_link *l)
         &db->x, dr_sql_format(&db->x, "%s_%s", t->name, family_names(db, &l->from, "_")));
     bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
     const char *sql = dr_sql_format(
-        &db->x, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
+        &db->x, "CREATE INDEX %s%s ON %s (%s);", is_concurrent ? "CONCURRENTLY " : "", name,
         engine == DR_SQL_SQLITE ? dr_sql_name(&db->x, t->name) : t->quoted, l->from.text);
     return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
 }
@@ -415,6 +415,10 @@ enum dr_code dr_sql_family_survey(const struct dr_request *r, struct dr_store *s
     *out = NULL;
     if (job == NULL) {
         return rc == DR_OK ? dr_fail_text(err) : dr_sql_purge_suggest_tables(r, rc, err);
+    }
+    if (!is_erasure(r) && json_object_get(job, "tenant") == NULL) {
+        const enum dr_code ignored = dr_sql_purge_check_reader(r, &(bool){false}, NULL);
+        (void)ignored; /* the survey reports the same failure */
     }
     if (r->is_rehearsed) {
         expect_family(r, job);

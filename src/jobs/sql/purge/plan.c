@@ -243,7 +243,7 @@ static void tell_references(struct dr_plan *p, const struct dr_sql_survey *f,
     if (f->references.rows > 0) {
         dr_warn(part->warnings, DR_WARN_REFERENCED_ROWS,
                 "%s of the selected rows will stay, because rows of %s%s refer to "
-                "them; --with-children deletes those too, --set-null unlinks them",
+                "them; --with-children deletes those too, --set-null TABLE.COLUMN unlinks them",
                 dr_plan_count_text(p, f->references.rows),
                 strchr(f->references.tables, ',') != NULL ? "one or more of " : "",
                 f->references.tables[0] != '\0' ? f->references.tables : "other tables");
