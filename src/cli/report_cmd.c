@@ -204,8 +204,8 @@ static void log_parts(struct dr_cli *c, const struct dr_plan *plan)
         DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
         for (const struct dr_warning *w = dr_warnings_first(dr_plan_part_warnings(part, arena));
              w != NULL; w = w->next) {
-            dr_log(c->log, dr_warning_type(w->code)->is_hint ? DR_LOG_INFO : DR_LOG_WARN,
-                   "collection", "name=%s warning=%s", part->collection, w->text);
+            dr_log(c->log, w->is_hint ? DR_LOG_INFO : DR_LOG_WARN, "collection",
+                   "name=%s warning=%s", part->collection, w->text);
         }
     }
 }

@@ -70,6 +70,7 @@ void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w)
 {
     if (list != NULL) {
         const struct dr_warning copy = {.code = w->code,
+                                        .is_hint = w->is_hint || types[w->code].is_hint,
                                         .text = keep(list->arena, w->text),
                                         .collection = keep(list->arena, w->collection),
                                         .accept = keep(list->arena, w->accept)};
@@ -146,7 +147,7 @@ static json_t *record_json(const struct dr_warning *w)
     const struct dr_warning_type *type = &types[w->code];
     return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:b, s:s*}", "code", type->name, "message",
                      w->text, "collection", w->collection, "risk", risks[type->risk], "lifetime",
-                     lifetimes[type->lifetime], "hint", type->is_hint, "accept", w->accept);
+                     lifetimes[type->lifetime], "hint", w->is_hint, "accept", w->accept);
 }
 
 json_t *dr_warning_json(enum dr_warning_code code, json_t *text)
@@ -179,6 +180,7 @@ void dr_warnings_add_json(struct dr_warnings *list, const json_t *records)
     for (size_t i = 0; i < json_array_size(records); i++) {
         const json_t *record = json_array_get(records, i);
         const struct dr_warning w = {.code = find_code(dr_json_get_string(record, "code")),
+                                     .is_hint = dr_json_get_flag(record, "hint"),
                                      .text = dr_json_get_string(record, "message"),
                                      .collection = dr_json_get_text(record, "collection"),
                                      .accept = dr_json_get_text(record, "accept")};

@@ -85,6 +85,7 @@ const struct dr_warning_type *dr_warning_type(enum dr_warning_code code);
 struct dr_warning {
     struct dr_warning *next;
     enum dr_warning_code code;
+    bool is_hint;           /* a list sets it at least for the codes that are hints */
     const char *text;       /* valid UTF-8, without passwords */
     const char *collection; /* NULL: it is about the whole job */
     const char *accept;     /* the name by which a person must accept it first, or NULL */

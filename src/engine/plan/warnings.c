@@ -40,6 +40,10 @@ struct dr_warnings *dr_plan_warnings(const struct dr_plan *p, struct dr_arena *a
     for (uint32_t i = 0; i < p->part_count; i++) {
         add_valid(list, p->part[i]->warnings, p->part[i]->collection, p->part[i]->steps > 0);
     }
+    /* It has no remedy, so it is said once and not every night. */
+    for (struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+        w->is_hint |= w->code == DR_WARN_NOT_CHECKED_AGAIN && p->request->earlier_items > 0;
+    }
     dr_warnings_sort(list);
     return list;
 }
@@ -106,7 +110,7 @@ size_t plan_count_words(const char *text)
 
 static bool is_advice(const struct dr_warning *w)
 {
-    return dr_warning_type(w->code)->is_hint && dr_warning_type(w->code)->risk >= DR_RISK_SERVICE;
+    return w->is_hint && dr_warning_type(w->code)->risk >= DR_RISK_SERVICE;
 }
 
 /* Neighbours with the same sentence share a line. Returns the warning after them. */
@@ -156,7 +160,7 @@ static bool is_chosen(const struct dr_warning *w, enum dr_warning_choice choice)
     const struct dr_warning_type *type = dr_warning_type(w->code);
     return choice == DR_WARNINGS_OF_UNDO
                ? type->lifetime == DR_LASTS_UNDO || w->code == DR_WARN_OTHER
-               : choice == DR_WARNINGS_ALL || !type->is_hint;
+               : choice == DR_WARNINGS_ALL || !w->is_hint;
 }
 
 void dr_plan_print_warnings(const json_t *summary, enum dr_warning_choice choice,

@@ -132,6 +132,14 @@ def hints_are_for_terminals_and_dry_runs(site):
         assert warning["message"] in dry_run and warning["message"] in on_terminal, (warning, dry_run, on_terminal)
 
 
+@case("sqlite")
+def a_warning_without_a_remedy_is_mailed_once(site):
+    make_users(site, 0)
+    job = ("users", "--where", "id IN (SELECT id FROM users ORDER BY id LIMIT 9)", "--yes")
+    same([purge(site, *job, "--quiet").stderr != "" for _ in range(2)], [True, False])
+    assert "not_checked_again" in purge(site, *job, "-n", "--json").stdout
+
+
 @case("postgres")
 def rows_that_stay_come_first_and_leave_the_headline(site):
     make_users(site, 1)
