@@ -198,8 +198,9 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
         dr_str_add(out, SCAN_LINE);
     }
     if (dr_json_get_length(table, "children") > 0) {
-        dr_str_add(out, "    skip_referenced: true  # to delete the children too, write "
-                        "with_children instead\n");
+        dr_str_add(out,
+                   "    skip_referenced: true  # to delete the children too, remove this line\n"
+                   "    with_children: false   # and write true here\n");
     } else if (!is_documents && dr_json_get_length(table, "key") == 0 &&
                !draft_is_engine(outline, "sqlite")) {
         dr_str_add(out, "    allow_no_key: true  # the table has no key, so this is slow\n");

@@ -598,7 +598,9 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
         same(s.sql("SELECT id FROM old"), [(1,), (3,)])
     asked = {"asked": policy | {"skip_referenced": True}}
     (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": asked}))
-    same(s.run("policy run asked -y --quiet").stderr, "")
+    assert "warning: " in s.run("policy run asked -y --quiet").stderr  # it has never deleted a row
+    s.sql("INSERT INTO old VALUES (2, '2001-01-01')")
+    same([s.run("policy run asked -y --quiet").stderr for _ in range(2)], ["", ""])
     assert "kept_as_asked" in [each["code"] for each in s.json("policy plan")["policies"][0]["plan"]["warnings"]]
 
 

@@ -11,7 +11,7 @@ import shutil
 import sys
 
 import paths  # noqa: F401
-from harness import ALL, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, USAGE, case, run_cases, same
+from harness import ALL, INNODB, INPUT, KILLED, NOT_FOUND, REFUSED, SERVERS, USAGE, case, run_cases, run_drover, same
 from sql_site import open_site
 
 CHILDREN = "--with-children"
@@ -69,6 +69,19 @@ def a_conditional_trigger_only_gets_a_warning(site):
     site.sql(f"CREATE TRIGGER unlink BEFORE DELETE ON jobs FOR EACH ROW WHEN (OLD.id > 3) {body};")
     same(options_in(site.purge("jobs", "id < 3", CHILDREN, "--allow-triggers")), ["--set-null", "schedules.job"])
     same(counts(site, "jobs", "schedules"), [2, 2])
+
+
+@case("sqlite")
+def a_drafted_policy_keeps_children_that_cascade(site):
+    site.fill("runs", "id int PRIMARY KEY, created_at date", "n, '2001-01-01'", 4)
+    site.fill("steps", "run int PRIMARY KEY REFERENCES runs ON DELETE CASCADE", "n", 2)
+    path = pathlib.Path(f"{site.folder}-policies.yaml")
+    draft = run_drover(site.data, "policy", "suggest", "--url", site.url).stdout
+    path.write_text(re.sub(".*with_children.*", "", draft))
+    assert "unchosen_rows" in site.drover("--policies", path, "policy", "plan", "--json")
+    path.write_text(draft.replace("enabled: false", "enabled: true"))
+    site.drover("--policies", path, "policy", "run", "old-runs", "--yes")
+    same(counts(site, "runs", "steps"), [2, 2])
 
 
 @case("sqlite")

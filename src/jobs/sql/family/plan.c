@@ -89,19 +89,43 @@ static void add_selection(struct dr_plan *p)
     dr_sql_purge_tell_selection(p);
 }
 
+/* A policy that has never deleted anything is probably not what its author wanted. */
+static bool is_keeping_intended(const struct dr_plan *p)
+{
+    const struct dr_request *r = p->request;
+    const bool is_futile =
+        r->is_policy && r->earlier_items == 0 && dr_json_get_count(p->extra, "rows") == 0;
+    return !is_futile && json_object_get(r->json, "tenant") == NULL &&
+           (dr_json_get_flag(r->json, "skip_referenced") ||
+            dr_json_get_length(r->json, "keep") > 0);
+}
+
+/* The drafts of 0.4.0 said that "skip_referenced" alone keeps all children, as its option does. */
+static void warn_of_implied_children(struct dr_plan *p)
+{
+    const json_t *job = p->request->json;
+    const uint64_t own =
+        dr_json_get_count(p->facts, "chosen") - dr_json_get_count(p->facts, "kept");
+    if (p->request->is_policy && dr_json_get_flag(job, "skip_referenced") &&
+        json_object_get(job, "with_children") == NULL &&
+        dr_json_get_count(p->extra, "rows") > own) {
+        dr_warn(p->warnings, DR_WARN_UNCHOSEN_ROWS,
+                "children that cascade are deleted too; write \"with_children\": false to keep "
+                "them, or true to confirm that");
+    }
+}
+
 static void add_warnings(struct dr_plan *p)
 {
+    warn_of_implied_children(p);
     if (dr_json_get_flag(p->extra, "may_miss_links")) {
         dr_warn(p->warnings, DR_WARN_HIDDEN_CHILDREN,
                 "children in tables that this user may not see are not found; with the PROCESS "
                 "privilege, drover checks for such tables and runs faster");
     }
     if (dr_json_get_count(p->facts, "kept") > p->held) {
-        const json_t *job = p->request->json;
-        const bool is_asked =
-            json_object_get(job, "tenant") == NULL &&
-            (dr_json_get_flag(job, "skip_referenced") || dr_json_get_length(job, "keep") > 0);
-        dr_warn(p->warnings, is_asked ? DR_WARN_KEPT_AS_ASKED : DR_WARN_REFERENCED_ROWS,
+        dr_warn(p->warnings,
+                is_keeping_intended(p) ? DR_WARN_KEPT_AS_ASKED : DR_WARN_REFERENCED_ROWS,
                 "%s of the %s chosen rows stay, because rows that are kept depend on them",
                 dr_plan_count_text(p, dr_json_get_count(p->facts, "kept") - p->held),
                 dr_plan_count_text(p, dr_json_get_count(p->facts, "chosen")));
