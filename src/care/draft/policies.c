@@ -53,7 +53,7 @@ static int rank(const json_t *column)
         return 0;
     }
     const int meaning =
-        is_expiry(column)                                                                   ? 6
+        is_expiry(column) || dr_outline_has_word(name_of(column), "deleted")                ? 6
         : dr_outline_has_word(name_of(column), "created inserted occurred logged recorded") ? 3
         : strcmp(time_of(column), "objectid") == 0                                          ? 1
                                                                                             : 2;

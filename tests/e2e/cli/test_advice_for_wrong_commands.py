@@ -596,8 +596,10 @@ def a_quiet_policy_tells_of_rows_that_stay(s):
         said = s.run("policy run p -y --quiet").stderr
         assert "warning: " in said and (again or s.json("report 1")["notes"][0] in said), said
         same(s.sql("SELECT id FROM old"), [(1,), (3,)])
+    s.env["DROVER_DATA"] = str(s.folder / "other")
+    (s.folder / "other").mkdir()
     asked = {"asked": policy | {"skip_referenced": True}}
-    (s.folder / "data/policies.yaml").write_text(json.dumps({"policies": asked}))
+    (s.folder / "other/policies.yaml").write_text(json.dumps({"policies": asked}))
     assert "warning: " in s.run("policy run asked -y --quiet").stderr  # it has never deleted a row
     s.sql("INSERT INTO old VALUES (2, '2001-01-01')")
     same([s.run("policy run asked -y --quiet").stderr for _ in range(2)], ["", ""])

@@ -194,7 +194,7 @@ def an_earlier_run_does_not_excuse_every_whole_table(db, data):
     for n, (rows, code, *selection) in enumerate((
             (20, REFUSED, "--where", "id NOT IN (SELECT id FROM wanted)"), (20, REFUSED, *by_age, "--irreversible"),
             (20, REFUSED, "--where", "id > 0 -- that aren't wanted\nAND id NOT IN (SELECT id FROM wanted)"),
-            (20, 0, "--where", f"at < {CUTOFF}"), (400, REFUSED, "--where", f"id < 3 OR at = {OLD} + 1"),
+            (20, 0, "--where", f"at < {CUTOFF}"), (400, REFUSED, "--where", f"id < 50 OR at = {OLD} + 1"),
             (2400, REFUSED, "--where", f"at < {CUTOFF}"), (4000, REFUSED, *by_age), (2400, 0, *by_age))):
         db.fill(f"w{n}", "id int PRIMARY KEY, at int", f"n, iif(n <= {min(rows // 2, 1200)}, {OLD}, {YOUNG})", rows)
         db.sql(f"DROP TABLE IF EXISTS wanted; CREATE TABLE wanted AS SELECT id FROM w{n} WHERE at = {YOUNG};")
