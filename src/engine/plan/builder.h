@@ -49,8 +49,8 @@ struct dr_plan {
     const struct dr_survey *survey;
     json_t *extra; /* the survey's `extra`, parsed; NULL when it has none */
     const char *target;
-    uint32_t can;                 /* DR_CAN_* of the store */
     struct dr_warnings *warnings; /* about the whole job; each part has its own */
+    uint32_t can;                 /* DR_CAN_* of the store */
 
     /* Set by the kind, all optional. */
     bool is_upper_bound; /* estimates mean "at most": nothing can be counted beforehand */
