@@ -46,13 +46,13 @@ static void simplify(const char *name, char out[SUGGEST_BYTES_MAX])
 {
     const char *dot = strrchr(name, '.');
     size_t used = 0;
+    memset(out, 0, SUGGEST_BYTES_MAX);
     for (name = dot != NULL ? dot + 1 : name; *name != '\0' && used + 1 < SUGGEST_BYTES_MAX;
          name++) {
         if (strchr("_-\"`", *name) == NULL) {
             out[used++] = (char)tolower((unsigned char)*name);
         }
     }
-    out[used] = '\0';
 }
 
 /* "created" is as near to "created_at" as one wrong letter. */

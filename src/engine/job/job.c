@@ -350,7 +350,8 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
     }
     (void)json_object_del(summary, "steps"); /* a number in a plan, an object in an operation */
     (void)json_object_set(summary, DR_PLAN_WARNINGS_KEY, json_object_get(summary, "warnings"));
-    (void)json_object_del(summary, "warnings");
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
+    dr_json_put(&summary, "warnings", dr_warnings_to_texts(dr_plan_warnings(p->plan, arena)));
     json_t *result = empty_op_json(p);
     int bad = json_object_update_new(result, summary);
     bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));

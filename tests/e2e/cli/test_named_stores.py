@@ -156,7 +156,7 @@ def a_job_cannot_send_the_password_to_another_address(s):
 def a_password_in_a_url_is_overwritten_when_it_is_no_longer_needed(s):
     s.name()
     s.erase("--dest", s.url, "--dest-table", "t_old", url=s.url)
-    assert "password" in s.said
+    assert "password" in " ".join(s.json("report", "1")["notes"])
     s.drover("rollback", "1", "--yes")
     assert s.files_with_password()
     s.drover("archive", "expire", "1", "--yes")

@@ -123,8 +123,9 @@ def the_summary_says_what_is_free_and_what_gives_it_back(db):
     db.sql("INSERT INTO wide SELECT id + 900, body FROM wide; INSERT INTO wide SELECT id + 1800, body FROM wide;")
     analyze_by_hand(db, "wide")
     said = db.purge("wide", "id <= 1800")
-    assert {"sqlite": "VACUUM", "postgres": "VACUUM FULL", "mariadb": "OPTIMIZE TABLE"}[db.dialect] in said
+    assert "--reclaim" not in said  # a few megabytes are not worth a line
     space = json.loads(db.drover("--json", "report", "1"))["space"]
+    assert {"sqlite": "VACUUM", "postgres": "VACUUM FULL", "mariadb": "OPTIMIZE TABLE"}[db.dialect] in space["remedy"]
     assert 1800 * 1500 * 0.6 < space["free_bytes"] < 1800 * 1500 * 2.5, space
     db.drover("rollback", "1", "--yes")
     assert json.loads(db.drover("--json", "report", "1"))["space"] is None

@@ -60,20 +60,20 @@ struct dr_queue {
     int64_t token_floor;
     char *db_path; /* shared: host and database, for messages */
     char *lock_path;
-    bool may_be_closed, is_closed; /* by a migration */
     /* It works on the operations of this owner: 0 unless it shares its data folder; shared state:
      * -1 until it has joined.
      */
     _Atomic int64_t owner;
     struct queue_member member;
     struct dr_legal_watch legal;
-    int owner_fd;              /* -1: not the owner */
-    int share_fd, commands_fd; /* -1: it does not share the folder */
+    int owner_fd;                  /* -1: not the owner */
+    int share_fd, commands_fd;     /* -1: it does not share the folder */
+    bool may_be_closed, is_closed; /* by a migration */
+    bool has_committer;
     struct queue_conn w;
     struct queue_conn r;
     pthread_mutex_t r_mutex; /* recursive */
     pthread_t committer;
-    bool has_committer;
     pthread_mutex_t mutex; /* all below */
     pthread_cond_t has_work, has_result;
     struct queue_job *first, *last;
