@@ -66,7 +66,7 @@ static void copy_words(const char *const *argv, int argc)
 /* Run the program with these arguments; its output goes to `said`. */
 static int drive(const char *const *argv)
 {
-    struct dr_cli_stop stop = {false, false};
+    struct dr_cli_stop stop = {0};
     char path[96];
     char *text = NULL;
     size_t bytes = 0;

@@ -262,7 +262,7 @@ static void copy_words(const char *const *argv, int argc)
 
 static int drive(const char *const *argv)
 {
-    struct dr_cli_stop stop = {false, false};
+    struct dr_cli_stop stop = {0};
     char path[96];
     char *text = NULL;
     size_t bytes = 0;
