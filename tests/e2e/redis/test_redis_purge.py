@@ -103,6 +103,7 @@ def a_time_in_a_field_or_a_value_gives_the_age(site):
         assert set(before) - names(server) == {b"s:%d" % i for i in range(len(old))}
         assert site.rollback() == (len(old), 0, 0) and server.contents() == before
         assert purge(site, server.url, *words, "--field-type", "milliseconds", "--irreversible") == 1
+    server("FLUSHALL")
     server("HSET", "s:hash", "finished", old[0])
     purge(site, server.url, *words, "--field", "finsihed", code=REFUSED)
     assert [each["code"] for each in dry_run(site, server.url, *words, "--field", "typo")["warnings"]] == ["not_found"]

@@ -471,7 +471,8 @@ static void test_short_memory_anywhere_loses_no_item_and_no_count(void **state)
             rc = all_batches(&h);
         }
         has_failed = dr_mem_fail_at(0) >= n;
-        assert_true(rc == DR_OK || rc == DR_NOMEM);
+        /* DR_STOPPED gives the step back, to be repeated with a smaller batch. */
+        assert_true(rc == DR_OK || rc == DR_NOMEM || (rc == DR_STOPPED && has_failed));
         crash(&h);
         do_all(&h);
         assert_int_equal(rows_now(&b), 0);
