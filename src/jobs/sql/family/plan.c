@@ -50,7 +50,7 @@ static void add_tree(struct dr_plan *p, json_t *tree)
         const json_t *line = json_array_get(tree, i);
         if (dr_json_get_text(line, "advice") != NULL) {
             dr_warn(p->warnings, DR_WARN_CHILD_NEEDS_INDEX,
-                    "each batch may read all of %s; this index would help: %s",
+                    "each batch may read all of %s; this index would help: %s;",
                     dr_json_get_text(line, "table"), dr_json_get_text(line, "advice"));
         }
     }

@@ -49,7 +49,7 @@ static const char *advice_of(struct family_db *db, const struct family_link *l)
         &db->x, dr_sql_format(&db->x, "%s_%s", t->name, family_names(db, &l->from, "_")));
     bool is_concurrent = engine == DR_SQL_POSTGRES && !t->described->is_partitioned;
     const char *sql = dr_sql_format(
-        &db->x, "CREATE INDEX %s%s ON %s (%s);", is_concurrent ? "CONCURRENTLY " : "", name,
+        &db->x, "CREATE INDEX %s%s ON %s (%s)", is_concurrent ? "CONCURRENTLY " : "", name,
         engine == DR_SQL_SQLITE ? dr_sql_name(&db->x, t->name) : t->quoted, l->from.text);
     return engine == DR_SQL_MARIADB ? with_backticks(db, sql) : sql;
 }
