@@ -21,6 +21,9 @@ DR_MUST enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr
 /* Records the catalog of the shard's table, in place of any other. */
 DR_MUST enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id,
                                     const char *catalog, struct dr_err *err);
+/* PostgreSQL: removes the claim of a table that is gone, and drover's notes with the last one. */
+DR_MUST enum dr_code dr_shard_forget(struct dr_store *s, const struct dr_shard_id *id,
+                                     struct dr_err *err);
 /* Tells writers that maps older than `version` are out of date. The table must be claimed. */
 DR_MUST enum dr_code dr_shard_publish(struct dr_store *s, const struct dr_shard_id *id,
                                       int64_t version, struct dr_err *err);
@@ -88,6 +91,13 @@ DR_MUST enum dr_code dr_front_reach(struct dr_store *s, const struct dr_front *f
                                     const char *node_url, struct dr_err *err);
 DR_MUST enum dr_code dr_front_exists(struct dr_store *s, const struct dr_shard_id *id, bool *out,
                                      struct dr_err *err);
+/* Whether the front is a copy, such as a restored dump, that must not use the shards until
+ * dr_front_make and dr_front_point have run. Does not wait for the table's lock. */
+DR_MUST enum dr_code dr_front_is_stale(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                                       struct dr_err *err);
+/* Moves the sequences of a PostgreSQL front past the numbers in its shards, and never back. */
+DR_MUST enum dr_code dr_front_advance_sequences(struct dr_store *s, const struct dr_shard_id *id,
+                                                struct dr_err *err);
 /* Leaves alone a table of that name that is not this front. Never touches rows. */
 DR_MUST enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f,
                                    struct dr_err *err);
@@ -114,7 +124,7 @@ DR_MUST enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_
  *   rules      indexes and checks, which work only if the shards have them
  *   key, hash  the name of the shard key, and what its hash depends on
  *   numbered   the columns that are numbered automatically
- *   shards     those that a PostgreSQL front has as partitions
+ *   places     each shard, and the hash of the URL at which the front looks for it
  *   flaws      why a front cannot carry the table
  *   loose      unique indexes without the shard key
  *   settings   what the server of a front lacks
@@ -124,6 +134,8 @@ DR_MUST enum dr_code dr_front_describe(struct dr_store *s, const char *table, js
 /* DR_REFUSED with the first difference between the facts of a front and a shard. Pure. */
 DR_MUST enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool with_rules,
                                       struct dr_err *err);
+/* Whether a front with these facts looks for the shard somewhere else than at `url`. Pure. */
+bool dr_front_misplaces(const json_t *front, const char *shard, const char *url);
 /* DR_REFUSED with the table's first flaw. */
 DR_MUST enum dr_code dr_front_check_table(struct dr_store *s, const char *table,
                                           struct dr_err *err);

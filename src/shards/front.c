@@ -24,9 +24,10 @@ static void put_server(struct admin_script *x, const char *name, const char *nod
     struct dr_url_part rest = hosts;
     DR_AUTO(free) char *first = admin_url_at(node_url, dr_url_next(&rest, ','), "");
     x->sql.rc = dr_sqldb_url_parse(first, &url, x->sql.err);
-    if (dr_sql_ok(&x->sql) && !exists) {
+    if (dr_sql_ok(&x->sql) && (!exists || x->sql.is_pg)) { /* it may lack its user mapping */
         engine_of(x)->add_server(x, name, &url, hosts);
-    } else if (dr_sql_ok(&x->sql) && url.password != NULL) {
+    }
+    if (dr_sql_ok(&x->sql) && exists && url.password != NULL) {
         engine_of(x)->set_password(x, name, url.password);
     }
     dr_sqldb_url_fini(&url);
@@ -84,20 +85,32 @@ static void drop_servers_except(struct admin_script *x, const json_t *kept)
     }
 }
 
-static void make_new(struct admin_script *x, struct admin_script *model, const struct dr_front *f)
+static bool is_stale(struct admin_script *x)
 {
-    const struct admin_front *engine = engine_of(x);
-    if (json_array_size(admin_comment(x, f->id.name)) > 0) {
-        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED, "the front already has another table named %s",
-                            f->id.name);
-    } else if (!f->is_alone &&
-               dr_json_get_length(admin_facts(model, model->id->name), "numbered") > 0) {
+    return engine_of(x)->is_stale != NULL && engine_of(x)->is_stale(x);
+}
+
+static void refuse_second_counter(struct admin_script *x, struct admin_script *model,
+                                  const struct dr_front *f)
+{
+    if (dr_sql_ok(&x->sql) && !f->is_alone &&
+        dr_json_get_length(admin_facts(model, model->id->name), "numbered") > 0) {
         x->sql.rc =
             dr_fail(x->sql.err, DR_REFUSED,
                     "%s numbers its rows, and a second front would give out the same numbers; "
                     "to replace the front, declare it down and --remove it",
                     f->id.name);
     }
+}
+
+static void make_new(struct admin_script *x, struct admin_script *model, const struct dr_front *f)
+{
+    const struct admin_front *engine = engine_of(x);
+    if (json_array_size(admin_comment(x, f->id.name)) > 0) {
+        x->sql.rc = dr_fail(x->sql.err, DR_REFUSED, "the front already has another table named %s",
+                            f->id.name);
+    }
+    refuse_second_counter(x, model, f);
     engine->prepare(x);
     (void)find_servers(x, f->node_urls, RENEW_PASSWORDS);
     const struct admin_layout layout = layout_of(x, f);
@@ -111,10 +124,14 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     const bool exists = admin_is_stamped(&x);
+    const bool is_copy = exists && is_stale(&x);
+    if (is_copy) {
+        engine_of(&x)->prepare(&x);
+    }
     if (exists) {
         (void)find_servers(&x, f->node_urls, RENEW_PASSWORDS);
     }
-    if (!dr_sql_ok(&x.sql) || (exists && model == NULL)) {
+    if (!dr_sql_ok(&x.sql) || (exists && !is_copy && model == NULL)) {
         return admin_end(&x);
     }
     if (model == NULL) {
@@ -125,6 +142,12 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     struct dr_shard_id first = f->id;
     first.name = admin_at(f->tables, 0);
     struct admin_script m = admin_begin(model, &first, err);
+    if (is_copy) {
+        refuse_second_counter(&x, &m, f);
+    }
+    if (exists && engine_of(&x)->claim != NULL) {
+        engine_of(&x)->claim(&x, &m, layout_of(&x, f));
+    }
     if (exists) {
         engine_of(&x)->update(&x, &m);
     } else {
@@ -169,6 +192,14 @@ enum dr_code dr_front_exists(struct dr_store *s, const struct dr_shard_id *id, b
 {
     struct admin_script x = admin_begin(s, id, err);
     *out = admin_is_stamped(&x);
+    return admin_end(&x);
+}
+
+enum dr_code dr_front_is_stale(struct dr_store *s, const struct dr_shard_id *id, bool *out,
+                               struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    *out = admin_is_stamped(&x) && is_stale(&x);
     return admin_end(&x);
 }
 

@@ -24,7 +24,7 @@ const json_t *admin_facts(struct admin_script *x, const char *table)
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
     json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
                                             "columns", "rules", "key", "hash", "numbered", "flaws",
-                                            "loose", "settings", "outdated", "shards"));
+                                            "loose", "settings", "outdated", "places"));
     for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(lines); i++) {
         const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");
@@ -79,6 +79,13 @@ enum dr_code dr_front_compare(const json_t *front, const json_t *shard, bool wit
         on_front = only_in(front, shard, "rules");
     }
     return on_front == NULL ? DR_OK : dr_fail(err, DR_REFUSED, "only the front has %s", on_front);
+}
+
+bool dr_front_misplaces(const json_t *front, const char *shard, const char *url)
+{
+    const json_t *places = json_object_get(front, "places");
+    DR_AUTO(free) char *place = dr_asprintf("%s %016llx", shard, admin_hash_of_url(url));
+    return json_array_size(places) > 0 && !admin_lists(places, place);
 }
 
 static enum dr_code refuse_flaw(const json_t *facts, const json_t *before, struct dr_err *err)

@@ -4,11 +4,14 @@
 
 #include "shards/front_private.h"
 
+#include <text/shards/sql/postgres_columns.sql.h>
 #include <text/shards/sql/postgres_drop.sql.h>
 #include <text/shards/sql/postgres_front.sql.h>
 #include <text/shards/sql/postgres_guard.sql.h>
+#include <text/shards/sql/postgres_mark.sql.h>
 #include <text/shards/sql/postgres_numbers.sql.h>
 #include <text/shards/sql/postgres_policies.sql.h>
+#include <text/shards/sql/postgres_restored.sql.h>
 #include <text/shards/sql/postgres_servers.sql.h>
 #include <text/shards/sql/postgres_unbind.sql.h>
 #include <text/shards/sql/postgres_writes.sql.h>
@@ -19,11 +22,18 @@
     "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE contype = 'p' AND conrelid = "      \
     "'\"%s\"'::regclass"
 
+/* A condition on `mark`, which postgres_mark.sql explains. */
+#define IS_COPY                                                                                    \
+    "(pg_identify_object_as_address('pg_class'::regclass, mark, 2)).object_names[3] IS DISTINCT "  \
+    "FROM (SELECT oid::text FROM pg_database WHERE datname = current_database())"
+
 enum { DEFAULT_PORT = 5432 };
 
 static void prepare(struct admin_script *x)
 {
-    dr_sql_exec(&x->sql, "CREATE EXTENSION IF NOT EXISTS postgres_fdw");
+    dr_sql_exec(&x->sql,
+                "DO $$BEGIN CREATE EXTENSION postgres_fdw; COMMENT ON EXTENSION postgres_fdw IS "
+                "'installed by drover'; EXCEPTION WHEN duplicate_object THEN END$$");
 }
 
 static const char *option(struct admin_script *x, const char *name, const char *value)
@@ -58,15 +68,22 @@ static const char *address(struct admin_script *x, const struct dr_sqldb_url *ur
 static void add_server(struct admin_script *x, const char *name, const struct dr_sqldb_url *url,
                        struct dr_url_part hosts)
 {
+    if (json_array_size(admin_list(x,
+                                   "SELECT 1 FROM pg_user_mappings WHERE srvname = '%s' AND umuser "
+                                   "= 0 AND umoptions IS NOT NULL",
+                                   name)) > 0) {
+        return; /* only the dumps of the server's owner have the options */
+    }
     dr_sql_begin(&x->sql);
-    dr_sql_exec(
-        &x->sql,
-        "CREATE SERVER %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, connect_timeout '%u', "
-        "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
-        "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
-        name, address(x, url, hosts), url->connect_s, url->connect_s, 2 * url->connect_s * 1000,
-        dr_sql_tls_name(url->tls), option(x, "dbname", url->database),
-        option(x, "sslrootcert", url->tls_ca));
+    dr_sql_exec(&x->sql,
+                "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER postgres_fdw OPTIONS (%s, "
+                "connect_timeout '%u', "
+                "keepalives_idle '%u', keepalives_interval '1', tcp_user_timeout '%u', "
+                "sslmode '%s', async_capable 'true', batch_size '1000', fetch_size '1000'%s%s)",
+                name, address(x, url, hosts), url->connect_s, url->connect_s,
+                2 * url->connect_s * 1000, dr_sql_tls_name(url->tls),
+                option(x, "dbname", url->database), option(x, "sslrootcert", url->tls_ca));
+    dr_sql_exec(&x->sql, "DROP USER MAPPING IF EXISTS FOR PUBLIC SERVER %s", name);
     dr_sql_exec(&x->sql, "CREATE USER MAPPING FOR PUBLIC SERVER %s OPTIONS (user %s%s)", name,
                 dr_sql_literal(&x->sql, url->user == NULL ? "" : url->user),
                 option(x, "password", url->password));
@@ -147,11 +164,33 @@ static void guard_writes(struct admin_script *x)
                 table);
 }
 
-void admin_enforce_policies(struct admin_script *x, const char *front)
+static void run_on(struct admin_script *x, const char *front, const char *statement)
 {
-    const char *statement = admin_replace(x, postgres_policies_sql, "{shard}", front);
+    statement = admin_replace(x, statement, "{shard}", front);
     statement = admin_replace(x, statement, "{stem}", admin_stem(x, ""));
     dr_sql_exec(&x->sql, "%s", admin_replace(x, statement, "{table}", x->id->table));
+}
+
+void admin_enforce_policies(struct admin_script *x, const char *front)
+{
+    run_on(x, front, postgres_policies_sql);
+}
+
+static void protect_partitions(struct admin_script *x)
+{
+    admin_close_partitions(x);
+    run_on(x, x->id->name, admin_replace(x, postgres_mark_sql, "{is_copy}", IS_COPY));
+}
+
+/* A role that may not use the foreign servers restores a front without partitions. */
+static bool is_stale(struct admin_script *x)
+{
+    return json_array_size(admin_list(
+               x,
+               "SELECT 1 FROM to_regclass(quote_ident(current_schema()) || '.\"drover_mark_%s\"') "
+               "mark WHERE mark IS NOT NULL AND " IS_COPY
+               " OR NOT EXISTS (SELECT FROM pg_inherits WHERE inhparent = '\"%s\"'::regclass)",
+               admin_stem(x, ""), x->id->name)) > 0;
 }
 
 /* Queries may then group by the key alone, and frameworks find it. With ONLY, PostgreSQL builds no
@@ -187,31 +226,13 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
         add_partition(x, layout, shard, schema);
     }
-    admin_close_partitions(x);
+    protect_partitions(x);
     if (strcmp(x->id->name, x->id->table) != 0) { /* the swap brings its grants */
         dr_sql_exec(&x->sql, "%s", admin_closing(x, x->id->name, x->id->table));
     }
     declare_key(x, model);
     dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
     admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
-    dr_sql_end(&x->sql);
-}
-
-static void update(struct admin_script *x, struct admin_script *model)
-{
-    dr_sql_begin(&x->sql);
-    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
-    if (json_array_size(
-            admin_list(x,
-                       "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
-                       "AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A'",
-                       x->id->name)) < 2) {
-        guard_writes(x);
-    }
-    admin_enforce_policies(x, x->id->name);
-    admin_close_exposed(x);
-    declare_key(x, model);
-    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
     dr_sql_end(&x->sql);
 }
 
@@ -265,7 +286,79 @@ void admin_change_postgres_front(struct admin_script *x, const char *statement)
     dr_sql_exec(&x->sql, "%s", statement);
     admin_exec_all(x, put_back);
     admin_enforce_policies(x, x->id->name);
-    admin_close_partitions(x);
+    protect_partitions(x);
+}
+
+static void adopt_columns(struct admin_script *x, struct admin_script *model)
+{
+    const char *wanted = admin_text(model, "SELECT json_agg(c)::text FROM (%s) c",
+                                    admin_fill(model, postgres_columns_sql));
+    DR_AUTO(free)
+    char *rules = dr_json_text(json_object_get(admin_facts(model, model->id->name), "rules"));
+    if (!dr_sql_ok(&model->sql) || rules == NULL) {
+        x->sql.rc = rules == NULL ? dr_fail_text(x->sql.err) : model->sql.rc;
+        return;
+    }
+    const char *query =
+        admin_fill(x, admin_replace(x, postgres_restored_sql, "{columns}", postgres_columns_sql));
+    query = admin_replace(x, query, "{rules}", dr_sql_literal(&x->sql, rules));
+    admin_exec_all(
+        x, admin_query(x, admin_replace(x, query, "{wanted}", dr_sql_literal(&x->sql, wanted))));
+}
+
+/* Makes a stale front the live one. It takes one transaction, so that the application never meets a
+ * front that is half right. */
+static void claim(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
+{
+    if (!is_stale(x)) {
+        return;
+    }
+    const char *schema = admin_text(model, "SELECT current_schema()");
+    lock(x, ADMIN_UPDATE_WAIT_S * 1000, ADMIN_UPDATE_WAIT_S * 1000);
+    dr_sql_exec(&x->sql, "SET LOCAL drover.is_changing = on");
+    admin_exec_all(x, unbinding(x, "-2"));
+    run_on(x, x->id->name, "DROP TYPE IF EXISTS \"drover_mark_{stem}\" CASCADE");
+    adopt_columns(x, model);
+    const json_t *put_back = unbinding(x, "1");
+    admin_exec_all(x, unbinding(x, "-1"));
+    for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
+        add_partition(x, layout, shard, schema);
+    }
+    admin_exec_all(x, put_back);
+    protect_partitions(x);
+    admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
+    dr_sql_end(&x->sql);
+}
+
+static void update(struct admin_script *x, struct admin_script *model)
+{
+    dr_sql_begin(&x->sql);
+    dr_sql_exec(&x->sql, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
+    if (json_array_size(
+            admin_list(x,
+                       "SELECT 1 FROM pg_trigger WHERE tgrelid = '\"%s\"'::regclass "
+                       "AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A'",
+                       x->id->name)) < 2) {
+        guard_writes(x);
+    }
+    admin_enforce_policies(x, x->id->name);
+    admin_close_exposed(x);
+    declare_key(x, model);
+    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
+    dr_sql_end(&x->sql);
+}
+
+enum dr_code dr_front_advance_sequences(struct dr_store *s, const struct dr_shard_id *id,
+                                        struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    if (x.sql.is_pg) {
+        dr_sql_begin(&x.sql);
+        dr_sql_exec(&x.sql, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
+        admin_exec_all(&x, admin_query(&x, admin_fill(&x, postgres_numbers_sql)));
+        dr_sql_end(&x.sql);
+    }
+    return admin_end(&x);
 }
 
 /* A foreign table cannot change its server, so it is replaced. PostgreSQL adds none to a table that
@@ -313,7 +406,7 @@ static void point(struct admin_script *x, struct admin_layout layout)
         add_partition(x, layout, (size_t)json_integer_value(json_array_get(missing, i)), schema);
     }
     admin_exec_all(x, put_back);
-    admin_close_partitions(x);
+    protect_partitions(x);
     dr_sql_end(&x->sql);
 }
 
@@ -328,6 +421,8 @@ const struct admin_front admin_front_postgres = {
     .drop_server = drop_server,
     .make = make,
     .update = update,
+    .claim = claim,
+    .is_stale = is_stale,
     .lock = lock,
     .unlock = unlock,
     .point = point,

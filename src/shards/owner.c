@@ -6,6 +6,8 @@
 #include "base/backoff.h"
 #include "shards/script.h"
 
+#include <text/shards/sql/postgres_forget.sql.h>
+
 enum { REPLICATION_WAIT_MS = 5000, REPLICATION_PAUSE_MS = 50 };
 
 enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr_err *err)
@@ -45,6 +47,13 @@ enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id, co
                                                 : "CONFLICT (owner) DO UPDATE SET",
                 value);
     dr_sql_end(&x.sql);
+    return admin_end(&x);
+}
+
+enum dr_code dr_shard_forget(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    dr_sql_exec(&x.sql, "%s", admin_replace(&x, postgres_forget_sql, "{owner}", id->owner));
     return admin_end(&x);
 }
 

@@ -13,7 +13,8 @@
     "ARRAY(SELECT md5(who) FROM pg_class c, (SELECT rolname, rolbypassrls FROM pg_roles UNION "    \
     "SELECT 'public', false) r(who, passes) WHERE c.oid = to_regclass('\"%s\"') AND "              \
     "has_table_privilege(who, c.oid, 'SELECT') AND has_schema_privilege(who, relnamespace, "       \
-    "'USAGE') AND (passes OR NOT relrowsecurity))"
+    "'USAGE') AND (passes OR NOT relrowsecurity OR who = pg_get_userbyid(relowner) AND NOT "       \
+    "relforcerowsecurity))"
 
 char *dr_shard_closing(const char *table, const char *source)
 {

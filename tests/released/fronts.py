@@ -114,7 +114,7 @@ class PostgresFdw(Fronted):
     kind, scheme, admin, client = "postgres", "postgres", "postgres", sql_wire.Postgres
     options = ()
     tables = "SELECT relname FROM pg_class WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p', 'f')"
-    triggers = "SELECT tgname FROM pg_trigger WHERE NOT tgisinternal AND tgname <> 'drover_writes'"
+    triggers = "SELECT tgname FROM pg_trigger WHERE NOT tgisinternal AND tgname NOT IN ('drover_writes', 'drover_mark')"
     EMPTY = "DROP SCHEMA public CASCADE; CREATE SCHEMA public;"
 
     def seed(self, folder):

@@ -304,7 +304,7 @@ static void what_an_operation_owns_stays_whatever_its_age(void **state)
     free_town(t);
 }
 
-static void a_silent_node_is_a_warning_and_no_orphan(void **state)
+static void a_shard_without_a_live_copy_is_an_issue(void **state)
 {
     (void)state;
     struct town *t = make_town();
@@ -313,11 +313,11 @@ static void a_silent_node_is_a_warning_and_no_orphan(void **state)
     assert_int_equal(unlink(t->node[1] + strlen("sqlite:")), 0);
     add_table(t, "users", "ready", "", "n0", "n1");
     struct dr_health_report report = look(t->r, &t->world);
-    assert_true(report.is_healthy);
+    assert_false(report.is_healthy);
     assert_int_equal(report.orphans, 0);
     assert_int_equal(find(&report, "unreachable_nodes")->count, 1);
     assert_int_equal(find(&report, "under_replicated")->count, 1);
-    assert_null(find(&report, "table_mismatch"));
+    assert_int_equal(find(&report, "table_mismatch")->count, 1);
     dr_health_report_fini(&report);
     free_town(t);
 }
@@ -618,7 +618,7 @@ int main(void)
         cmocka_unit_test(a_failed_rollback_is_put_back),
         cmocka_unit_test(what_the_catalog_places_is_nobodys_orphan),
         cmocka_unit_test(what_an_operation_owns_stays_whatever_its_age),
-        cmocka_unit_test(a_silent_node_is_a_warning_and_no_orphan),
+        cmocka_unit_test(a_shard_without_a_live_copy_is_an_issue),
         cmocka_unit_test(a_shard_that_is_not_where_it_should_be_is_an_issue),
         cmocka_unit_test(a_dry_run_lists_what_the_real_one_does),
         cmocka_unit_test(what_holds_rows_goes_when_it_is_retired_or_one_copy_too_many),

@@ -142,6 +142,9 @@ enum dr_code sql_shard_ensure(void *impl, const struct dr_shard_id *id, const ch
             "SELECT (to_regclass(quote_ident(current_schema()) || '.drover_shards') IS NULL)::int "
             "FROM pg_advisory_xact_lock(hashtext('drover_shards'))") != 0;
     ensure_inside(&x, id, &(struct recipe){columns, extra, definition});
+    if (x.is_pg && definition != NULL && dr_plain_is_named(id)) { /* by the front's readers */
+        close_table(&x, id->name, id->table);
+    }
     if (is_first) {
         close_table(&x, SQL_SHARD_RECORDS, dr_plain_is_named(id) ? id->table : id->name);
     }

@@ -17,7 +17,23 @@ BEGIN
         SELECT format('REVOKE ALL ON %1$s FROM %2$I CASCADE' || CASE WHEN bool_or(is_whole AND privilege_type = 'SELECT')
                       AND md5(who) = ANY (readers) THEN '; GRANT SELECT ON %1$s TO %2$I' ELSE '' END, object, who)
         FROM lists, aclexplode(acl), coalesce(pg_get_userbyid(nullif(grantee, 0)), 'public') who
-        WHERE grantee <> owner AND pg_has_role(owner, 'USAGE') GROUP BY object, who
+        WHERE grantee <> owner AND (privilege_type <> 'REFERENCES' OR object !~ '^TABLE "?drover_part_')
+          AND pg_has_role(owner, 'USAGE') GROUP BY object, who
+    LOOP
+        EXECUTE line;
+    END LOOP;
+    -- The owners of the database and of the tables beside ours run pg_dump, which needs SELECT, and GRANT ON ALL TABLES, which
+    -- needs any privilege. REFERENCES allows nothing on a foreign table.
+    FOR line IN
+        SELECT format('GRANT %s ON %s TO %I', privilege, c.oid::regclass, rolname)
+        FROM pg_class c, pg_roles r, LATERAL (SELECT CASE relkind WHEN 'f' THEN 'REFERENCES' ELSE 'SELECT' END) p(privilege)
+        WHERE c.oid = ANY (tables || to_regclass('drover_shards')::oid || ARRAY(
+                  SELECT objid FROM pg_depend WHERE classid = refclassid AND refclassid = 'pg_class'::regclass AND refobjid = ANY (tables)))
+          AND r.oid IN (SELECT datdba FROM pg_database WHERE datname = current_database()
+                        UNION SELECT relowner FROM pg_class WHERE relnamespace = to_regnamespace(quote_ident(current_schema())))
+          AND (relkind = 'f' OR relname = 'drover_shards'
+               OR md5(rolname) = ANY (readers) AND (relkind = 'S' OR c.oid = ANY (tables)))
+          AND pg_has_role(relowner, 'USAGE') AND NOT has_table_privilege(r.oid, c.oid, privilege)
     LOOP
         EXECUTE line;
     END LOOP;

@@ -26,9 +26,9 @@ SELECT 'columns column ' || name || ' ' || type || locale || CASE WHEN attnotnul
 UNION ALL SELECT 'columns the shard key ' || name FROM a WHERE is_key
 UNION ALL SELECT format('columns the enum type %s (%s)', typname, string_agg(enumlabel, ', ' ORDER BY enumsortorder))
     FROM pg_type y JOIN pg_enum ON enumtypid = y.oid WHERE y.oid IN (SELECT type FROM parts) GROUP BY y.oid, typname
-UNION ALL SELECT 'shards ' || option_value
-    FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_foreign_table ON ftrelid = inhrelid, pg_options_to_table(ftoptions)
-    WHERE option_name = 'table_name'
+UNION ALL SELECT format('places %s %s', option_value, right(srvname, 16))
+    FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_foreign_table ON ftrelid = inhrelid
+    JOIN pg_foreign_server s ON s.oid = ftserver, pg_options_to_table(ftoptions) WHERE option_name = 'table_name'
 UNION ALL SELECT 'rules ' || pg_get_constraintdef(k.oid)
     FROM t JOIN pg_constraint k ON conrelid = t.oid AND contype IN ('p', 'c')
 UNION ALL SELECT 'rules an index ' || substring(pg_get_indexdef(indexrelid) FROM 'USING .*')
@@ -49,7 +49,7 @@ UNION ALL SELECT 'loose ' || substring(pg_get_indexdef(indexrelid) FROM '\(.*')
     FROM t JOIN pg_index ON indrelid = t.oid AND indisunique, k WHERE k.attnum <> ALL (indkey)
 UNION ALL SELECT DISTINCT 'outdated grants on its partitions bypass its own grants or policies'
     FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_class p ON p.oid = inhrelid, aclexplode(p.relacl)
-    WHERE grantee <> p.relowner AND (t.relrowsecurity
+    WHERE grantee <> p.relowner AND privilege_type <> 'REFERENCES' AND (t.relrowsecurity
         OR NOT has_table_privilege(coalesce(pg_get_userbyid(nullif(grantee, 0)), 'public'), t.oid, privilege_type))
 UNION ALL SELECT DISTINCT 'outdated only superusers can use it, because a node has no password'
     FROM t JOIN pg_inherits ON inhparent = t.oid JOIN pg_foreign_table ON ftrelid = inhrelid
@@ -64,3 +64,5 @@ UNION ALL SELECT 'outdated it declares no primary key' FROM t
     WHERE relkind = 'p' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
 UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the wrong rows, and a guard will refuse them (docs/guides/fronts.md)' FROM t WHERE relkind = 'p'
     AND 2 > (SELECT count(*) FROM pg_trigger WHERE tgrelid = t.oid AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A')
+UNION ALL SELECT 'outdated a restored copy of it could use the live shards' FROM t WHERE relkind = 'p'
+    AND NOT EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = (t.oid, 'drover_mark', 'A'))

@@ -18,7 +18,7 @@ struct one_node {
     char *name, *url;
     bool is_manticore;
     bool has_shards; /* false if it is only a front */
-    json_t *fronts;  /* name -> uuid of the tables whose front it should be */
+    json_t *fronts;  /* name -> record of the tables whose front it should be */
     json_t *models;  /* name of a table that has fronts -> one of its shards here */
     json_t *said;    /* NULL: nothing yet */
 };
@@ -94,25 +94,34 @@ static enum dr_code ask_facts(struct dr_store *s, const char *table, json_t *sai
     return dr_json_set(json_object_get(said, "tables"), table, facts, err);
 }
 
+/* Otherwise an operation may hold the table's locks for long. */
+static bool is_ready(const json_t *table)
+{
+    return strcmp(dr_json_get_string(table, "state"), "ready") == 0;
+}
+
 static enum dr_code ask_fronts(struct dr_store *s, const struct one_node *n, json_t *said,
                                struct dr_err *err)
 {
     const char *table;
-    const json_t *uuid;
+    const json_t *record;
     json_t *lost = json_array();
     DR_TRY(dr_json_set(said, "lost_fronts", lost, err));
+    json_t *stale = json_array();
+    DR_TRY(dr_json_set(said, "stale_fronts", stale, err));
     DR_TRY(dr_json_set(said, "tables", json_object(), err));
-    json_object_foreach(n->fronts, table, uuid)
+    json_object_foreach(n->fronts, table, record)
     {
-        const char *owner = json_string_value(uuid);
+        const char *owner = dr_json_get_string(record, "uuid");
         const struct dr_shard_id id = {
             .name = table, .table = table, .owner = owner, .operation = owner};
         bool exists = true;
-        DR_TRY(dr_front_exists(s, &id, &exists, err));
-        if (!exists) {
-            DR_TRY(dr_json_add(lost, json_string(table), err));
-        }
-        if (exists) {
+        bool is_stale = false;
+        DR_TRY(dr_front_is_stale(s, &id, &is_stale, err));
+        DR_TRY(is_ready(record) ? dr_front_exists(s, &id, &exists, err) : DR_OK);
+        if (!exists || is_stale) {
+            DR_TRY(dr_json_add(is_stale ? stale : lost, json_string(table), err));
+        } else if (is_ready(record)) {
             DR_TRY(ask_facts(s, table, said, err));
         }
     }
@@ -225,11 +234,9 @@ static enum dr_code note_front(struct one_node *n, const json_t *table, const js
                                struct dr_err *err)
 {
     const bool is_front = dr_json_get_flag(node, "front");
-    const bool is_ready = strcmp(dr_json_get_string(table, "state"), "ready") == 0;
-    const json_t *value = is_front ? json_object_get(table, "uuid")
-                                   : model_of(table, dr_json_get_string(node, "name"));
+    const json_t *value = is_front ? table : model_of(table, dr_json_get_string(node, "name"));
     n->has_shards = n->has_shards || !is_front;
-    if (value == NULL || !is_ready) { /* an operation may hold the tables' locks for long */
+    if (value == NULL || !(is_front || is_ready(table))) {
         return DR_OK;
     }
     return dr_json_set(is_front ? n->fronts : n->models, dr_json_get_string(table, "name"),

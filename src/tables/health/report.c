@@ -14,6 +14,7 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
     bool is_ready = strcmp(dr_json_get_string(table, "state"), "ready") == 0;
     json_int_t wanted = dr_json_get_integer(table, "rf");
     json_int_t live = 0;
+    const size_t reported = json_array_size(h->missing);
     for (size_t i = 0; i < json_array_size(holders); i++) {
         const char *holder = json_string_value(json_array_get(holders, i));
         const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
@@ -30,6 +31,11 @@ static void look_at_shard(const struct dr_seen *seen, struct dr_table_health *h,
                                                               "shard", name, "node", holder, "why",
                                                               "the node has no such shard"));
         }
+    }
+    if (live == 0 && json_array_size(h->missing) == reported) {
+        (void)json_array_append_new(
+            h->missing, json_pack("{s:s, s:s, s:s}", "table", dr_json_get_string(table, "name"),
+                                  "shard", name, "why", "it has no live copy"));
     }
     if (live < wanted) {
         (void)json_array_append_new(h->few, json_pack("{s:s, s:s, s:I, s:I}", "table",
@@ -95,10 +101,11 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
             json_string_value(json_array_get(json_object_get(shard, "holders"), 0));
         const json_t *facts = facts_of(seen, table, holder, dr_json_get_string(shard, "table"));
         struct dr_err difference = {0};
-        if (strcmp(dr_json_get_string(table, "engine"), "postgres") == 0 &&
-            !dr_record_lists(front, "shards", dr_json_get_string(shard, "table"))) {
+        const char *url = holder == NULL ? NULL : dr_record_node_url(table, holder);
+        if (url != NULL && dr_front_misplaces(front, dr_json_get_string(shard, "table"), url)) {
             tell(h->missing, table, node,
-                 json_sprintf("the front leaves out the rows of %s: run drover table node up %s",
+                 json_sprintf("the front is stale, and leaves out the rows of %s: run drover table "
+                              "node up %s",
                               dr_json_get_string(shard, "table"), node));
             break;
         }
@@ -145,6 +152,12 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
                                    "drover table node up %s",
                                    name, name);
         tell(h->missing, table, name, why);
+    } else if (dr_json_get_flag(node, "front") &&
+               dr_record_lists(said, "stale_fronts", table_name)) {
+        tell(h->missing, table, name,
+             json_sprintf(
+                 "the front is a stale copy, such as a restored dump: run drover table node-up %s",
+                 name));
     } else if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
         look_at_front(seen, h, table, name);
     }

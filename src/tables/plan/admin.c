@@ -293,11 +293,12 @@ static enum dr_code plan_update(struct table_plan_planner *p, uint32_t front, st
                                              name, p->node[front].why);
 }
 
-static enum dr_code plan_failover(struct table_plan_planner *p, uint32_t node, struct dr_err *err)
+static enum dr_code plan_failover(struct table_plan_planner *p, uint32_t node, bool is_stale,
+                                  struct dr_err *err)
 {
     const struct table_plan_node *to = &p->node[node];
     const char *state = dr_json_get_string(p->record, "state");
-    bool is_in_use = strcmp(state, "ready") == 0 || strcmp(state, "changing") == 0;
+    bool is_in_use = is_stale || strcmp(state, "ready") == 0 || strcmp(state, "changing") == 0;
     if (strcmp(p->engine, "postgres") != 0 && strcmp(p->engine, "mysql") != 0) {
         return dr_fail(err, DR_REFUSED, "%s: only PostgreSQL and MariaDB nodes have standbys",
                        p->table);
@@ -363,8 +364,14 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
         struct table_plan_planner p;
         rc = read_table(plan, json_array_get(tables, i), &p, err);
         uint32_t node = table_plan_find_node(&p, job->named);
+        const json_t *nodes = json_object_get(json_array_get(tables, i), "nodes");
+        const bool is_stale =
+            dr_json_get_flag(dr_record_find(nodes, "name", job->named), "is_stale");
         if (rc == DR_OK && node != UINT32_MAX && job->what == DR_TABLE_NODE_FAILOVER) {
-            rc = plan_failover(&p, node, err);
+            rc = plan_failover(&p, node, is_stale, err);
+        } else if (rc == DR_OK && node != UINT32_MAX && is_stale && !goes_down &&
+                   !p.node[node].is_down) { /* also while another operation has the table */
+            add_update(&p, (int64_t)plan->step_count, job->named);
         } else if (rc == DR_OK && node != UINT32_MAX && p.node[node].is_down != goes_down) {
             rc = goes_down ? plan_down(&p, node, &about, err) : plan_up(&p, node, err);
         } else if (rc == DR_OK && node != UINT32_MAX && !goes_down && p.node[node].is_front) {

@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "engine/queue/queue.h"
 #include "tables/runner/fleet_private.h"
 
-enum action { MAKE, DROP, LOCK, POINT, CHECK_ROWS };
+enum action { MAKE, DROP, LOCK, POINT, ADVANCE, CHECK_ROWS };
 
 /* Statements that try to connect to a dead primary keep the front busy until they time out. */
 enum { UPDATE_WAIT_MS = 20000 };
@@ -112,6 +113,9 @@ static enum dr_code act(struct fleet *f, const struct dr_shard_id *id, const cha
         break;
     case POINT:
         rc = dr_front_point(s, &front, err);
+        break;
+    case ADVANCE:
+        rc = dr_front_advance_sequences(s, &front.id, err);
         break;
     case CHECK_ROWS:
         rc = dr_front_check_rows(s, &front, err);
@@ -345,7 +349,16 @@ static enum dr_code make_front(struct fleet *f, const struct dr_table_command *c
     }
     /* It may be one that was down and has missed a switch. */
     DR_TRY(act(f, &c->shard, node, LOCK, UPDATE_WAIT_MS, err));
-    return act(f, &c->shard, node, POINT, 0, err);
+    DR_TRY(act(f, &c->shard, node, POINT, 0, err));
+    /* A physical backup has old sequences without being stale. A node that does not answer must not
+     * stop the failover of another one. */
+    struct dr_err why = {0};
+    if (strcmp(dr_json_get_string(record, "state"), "ready") != 0 ||
+        act(f, &c->shard, node, ADVANCE, 0, &why) == DR_OK || f->queue == NULL) {
+        return DR_OK;
+    }
+    dr_wrap(&why, "the sequences of %s were not compared with its rows", c->shard.table);
+    return dr_queue_note(f->queue, f->op_id, DR_NOTE_WARNING, why.msg, err);
 }
 
 enum dr_code fleet_front(struct fleet *f, const struct dr_table_command *c, const char *node,

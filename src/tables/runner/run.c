@@ -128,6 +128,31 @@ static enum dr_code adopt(struct fleet *f, const char *node, const struct dr_tab
     return fleet_note(f, node, dr_shard_claim(s, &c->shard, self.text, err));
 }
 
+/* Notes that cannot be removed do no harm, so a failure does not keep the table in the catalog. */
+static void forget_on_nodes(struct fleet *f, const json_t *entry)
+{
+    const char *table = dr_json_get_string(entry, "name");
+    const char *uuid = dr_json_get_string(entry, "uuid");
+    const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
+    DR_AUTO(json) json_t *record = NULL;
+    const char *op = dr_json_get_string(entry, "op");
+    if ((strcmp(op, "table_remove") != 0 && strcmp(op, "table_release") != 0) ||
+        fleet_read_record(f, table, &record, NULL) != DR_OK ||
+        strcmp(dr_json_get_string(record, "engine"), "postgres") != 0 ||
+        strcmp(dr_json_get_string(record, "routing"), "front") != 0) {
+        return;
+    }
+    for (size_t i = 0; i < dr_json_get_length(record, "nodes"); i++) {
+        const char *node =
+            dr_json_get_string(json_array_get(json_object_get(record, "nodes"), i), "name");
+        struct dr_store *s = NULL;
+        if (!dr_record_is_down(record, node) && fleet_open_node(f, NULL, node, &s, NULL) == DR_OK) {
+            (void)fleet_note(f, node, dr_shard_forget(s, &id, NULL));
+            fleet_close_node(f, node); /* which remembers the claim */
+        }
+    }
+}
+
 /* A move's copy is a holder by now if its switch was not taken back (down.c). If the only holder is
  * down, it may be all that is left of the shard. */
 static enum dr_code drop_unless_needed(struct fleet *f, struct dr_store *s, const char *node,
@@ -214,6 +239,7 @@ static enum dr_code run(struct fleet *f, const char *node, const struct dr_table
     case DR_TC_ADOPT:
         return adopt(f, node, c, err);
     case DR_TC_CATALOG:
+        forget_on_nodes(f, c->entry);
         return f->catalog->change(f->catalog->arg, c->entry, err);
     case DR_TC_CUTOVER:
         return fleet_cutover(f, c, err);

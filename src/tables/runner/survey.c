@@ -33,7 +33,7 @@ struct prober {
     const char *kind;
     const char *named; /* the node that the job is about, or "" */
     struct dr_identity identity;
-    bool is_create, is_failover, is_foreign;
+    bool is_create, is_failover, is_refused;
     json_t *record; /* NULL: there is none */
     json_t *nodes;
     json_t *silent; /* URL -> why it did not answer for an earlier table */
@@ -138,7 +138,7 @@ static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node
     bool is_adopt = strcmp(p->kind, "table.adopt") == 0;
     enum dr_code rc =
         dr_copies_check_owner(is_adopt ? NULL : &p->identity, facts, p->table, p->uuid, err);
-    p->is_foreign = rc == DR_REFUSED;
+    p->is_refused = rc == DR_REFUSED;
     json_t *shards = json_object_get(facts, "shards");
     DR_TRY(rc);
     if (json_is_array(shards)) {
@@ -150,6 +150,25 @@ static enum dr_code ask_store(struct prober *p, struct dr_store *s, json_t *node
 static bool fails_over(const struct prober *p, const char *node)
 {
     return p->is_failover && strcmp(node, p->named) == 0;
+}
+
+/* A change would build on the old columns and sequences of a stale front. */
+static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *node,
+                                  struct dr_err *err)
+{
+    const struct dr_shard_id id = {
+        .name = p->table, .table = p->table, .owner = p->uuid, .operation = p->uuid};
+    const char *name = dr_json_get_string(node, "name");
+    bool is_stale = false;
+    DR_TRY(dr_front_is_stale(s, &id, &is_stale, err));
+    p->is_refused =
+        is_stale && !dr_record_lists(p->request, "remove", name) &&
+        strstr("table.rebalance table.reshard table.exec table.undistribute", p->kind) != NULL;
+    if (p->is_refused) {
+        return dr_fail(err, DR_REFUSED,
+                       "it is a stale copy of the front; run drover table node-up %s", name);
+    }
+    return is_stale ? dr_json_set(node, "is_stale", json_true(), err) : DR_OK;
 }
 
 static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *node,
@@ -164,9 +183,12 @@ static enum dr_code look_at_sql(struct prober *p, struct dr_store *s, json_t *no
     enum dr_code rc = DR_OK;
     if (strcmp(p->kind, "table.adopt") != 0) {
         rc = dr_identity_check(&p->identity, s, &id, &is_claimed, err);
-        p->is_foreign = rc == DR_REFUSED;
+        p->is_refused = rc == DR_REFUSED;
     }
     DR_TRY(rc);
+    if (dr_json_get_flag(node, "is_front") && !dr_json_get_flag(node, "is_new")) {
+        return look_at_front(p, s, node, err);
+    }
     /* Counting rows takes time, and writes wait until a dead node is down. */
     if (dr_json_get_flag(node, "is_front") || strcmp(p->kind, "table.node-down") == 0 ||
         (p->is_failover && !is_promoted)) {
@@ -214,7 +236,7 @@ static enum dr_code look_patiently(struct prober *p, const char *url, json_t *no
     const bool is_leaving = dr_record_lists(p->request, "remove", dr_json_get_string(node, "name"));
     enum dr_code rc = look_at(p, url, node, err);
     const dr_mono_ms end = dr_mono_now() + LEAVING_PATIENCE_MS;
-    while (rc != DR_OK && is_leaving && !p->is_foreign && dr_mono_now() < end) {
+    while (rc != DR_OK && is_leaving && !p->is_refused && dr_mono_now() < end) {
         (void)dr_wait_ms(LEAVING_STEP_MS, NULL, NULL);
         (void)json_object_del(p->silent, url);
         (void)json_array_clear(json_object_get(node, "shards"));
@@ -248,7 +270,7 @@ static enum dr_code probe(struct prober *p, const char *name, const char *url, b
                        strcmp(p->kind, "table.adopt") != 0;
     enum dr_code rc = is_left_out ? dr_fail(&why, DR_UNREACHABLE, "it was declared down")
                                   : look_patiently(p, url, node, &why);
-    if (p->is_foreign || (is_new && rc == DR_READONLY)) {
+    if (p->is_refused || (is_new && rc == DR_READONLY)) {
         return dr_fail(err, DR_REFUSED, "node %s: %s", name, why.msg);
     }
     if (is_new && is_mistake(rc)) {
