@@ -17,6 +17,7 @@ enum dr_code dr_api_command(struct dr_call *c, struct dr_err *err)
                                    .body = c->json,
                                    .who = c->who,
                                    .place = &c->place,
+                                   .refusals = &c->refusals,
                                    .call = c,
                                    .need = dr_call_need,
                                    .may_plan = dr_api_may_plan,

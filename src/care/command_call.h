@@ -24,6 +24,7 @@ struct dr_command_call {
     const char *who;
     const char *idempotency_key; /* or NULL */
     enum dr_error_source *place; /* of a failure */
+    json_t **refusals;           /* the same; the API releases them */
     struct dr_call *call;        /* for the functions below */
     /* These three are DR_DENIED if the sender lacks a role. `what` names the action. */
     enum dr_code (*need)(const struct dr_call *c, enum dr_api_role role, const char *what,

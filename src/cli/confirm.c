@@ -10,6 +10,7 @@
 #include "base/words.h"
 #include "cli/look_cmd.h"
 #include "cli/served.h"
+#include "engine/job/refusals.h"
 #include "engine/operation/stored.h"
 #include "engine/plan/nouns.h"
 #include "engine/plan/totals.h"
@@ -128,22 +129,18 @@ void dr_cli_recall_plan(const struct dr_cli *c, const json_t *summary)
 }
 
 /* Scripts of earlier releases do not know these names, so --yes gets only the warnings. */
-static enum dr_code check_accepted(const struct dr_cli *c, const json_t *summary,
-                                   struct dr_err *err)
+static enum dr_code check_accepted(struct dr_cli *c, const json_t *summary, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
-    const struct dr_warning *w = dr_warnings_first(dr_plan_stored_warnings(summary, arena));
-    bool is_open = false;
-    for (; will_ask(c) && w != NULL; w = w->next) {
-        if (w->accept != NULL) {
-            (void)fprintf(stderr, "  %s\n", w->text);
-            is_open = true;
+    const struct dr_warnings *list = dr_plan_stored_warnings(summary, arena);
+    for (const struct dr_warning *w = dr_warnings_first(list); w != NULL; w = w->next) {
+        if (w->accept != NULL && will_ask(c)) {
+            json_decref(c->refusals);
+            c->refusals = dr_refusals_list(list);
+            return dr_fail(err, DR_REFUSED, "check that the application can live with these:");
         }
     }
-    return is_open ? dr_fail(err, DR_REFUSED,
-                             "check that the application can live with each of these, and add the "
-                             "options to the job; nothing was done")
-                   : DR_OK;
+    return DR_OK;
 }
 
 /* For a plan that was stored without a scope. */

@@ -9,6 +9,7 @@
 #include "base/words.h"
 #include "cli/cli_private.h"
 #include "cli/reword.h"
+#include "engine/job/refusals.h"
 
 static const char *print_message(const struct dr_cli *c, enum dr_code code, const char *message,
                                  char buf[DR_ERR_BYTES])
@@ -91,6 +92,39 @@ static void print_consequences(const struct dr_cli *c, bool has_options)
     }
 }
 
+static void print_command(const struct dr_cli *c, const struct dr_str *options, struct dr_str *line)
+{
+    const char *typed = dr_str_text(&c->line);
+    dr_str_addf(line, "%.*s%s%s", (int)c->options_upto, typed, dr_str_text(options),
+                typed + c->options_upto);
+    (void)fprintf(stderr, "\n%s\n", dr_str_text(line));
+}
+
+/* After its first line, the message has only as much of the list as fits. */
+static void print_listed(const struct dr_cli *c, const char *message, struct dr_str *line)
+{
+    DR_AUTO(str) struct dr_str options = {0}, items = {0}, warnings = {0};
+    dr_cli_complain("%.*s", (int)strcspn(message, "\n"), message);
+    for (size_t i = 0; i < json_array_size(c->refusals); i++) {
+        const json_t *one = json_array_get(c->refusals, i);
+        const bool is_warning = dr_json_get_flag(one, "warning");
+        dr_str_addf(is_warning ? &warnings : &items, "%s %s\n", is_warning ? "warning:" : " ",
+                    dr_json_get_string(one, "message"));
+        if (dr_json_get_text(one, "accept") != NULL) {
+            dr_str_add(&options, " --accept ");
+            dr_shell_add_word(&options, dr_json_get_text(one, "accept"));
+        }
+    }
+    dr_cli_write(dr_str_text(&items), stderr);
+    dr_cli_write(dr_str_text(&warnings), stderr);
+    if (options.len > 0 && dr_cli_option_of_key(c->command, "accept") != NULL) {
+        (void)fputs("\nNothing was changed. This accepts all that can be accepted:\n", stderr);
+        print_command(c, &options, line);
+    } else if (options.len > 0) {
+        (void)fputs("\nNothing was changed. Add the names to \"accept\" in the job.\n", stderr);
+    }
+}
+
 /* Leaves `line` empty if the keys belong into a job file. */
 static void print_refusals(const struct dr_cli *c, struct dr_str *line)
 {
@@ -102,13 +136,9 @@ static void print_refusals(const struct dr_cli *c, struct dr_str *line)
     }
     const bool has_options = list_options(c, &options);
     print_consequences(c, has_options);
-    if (!has_options) {
-        return;
+    if (has_options) {
+        print_command(c, &options, line);
     }
-    const char *typed = dr_str_text(&c->line);
-    dr_str_addf(line, "%.*s%s%s", (int)c->options_upto, typed, dr_str_text(&options),
-                typed + c->options_upto);
-    (void)fprintf(stderr, "\n%s\n", dr_str_text(line));
 }
 
 void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const char *message,
@@ -117,9 +147,13 @@ void dr_cli_print_failure(const struct dr_cli *c, enum dr_code code, const char 
     char text[DR_ERR_BYTES];
     DR_AUTO(str) struct dr_str line = {0};
     (void)fflush(stdout);
-    message = print_message(c, code, message, text);
-    if (c->refusals != NULL) {
-        print_refusals(c, &line);
+    if (dr_refusals_are_listed(c->refusals)) {
+        print_listed(c, message, &line);
+    } else {
+        message = print_message(c, code, message, text);
+        if (c->refusals != NULL) {
+            print_refusals(c, &line);
+        }
     }
     if (!is_json) {
         return;

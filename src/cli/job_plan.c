@@ -12,13 +12,15 @@
 
 enum { STEPS_SHOWN_DEFAULT = 20 };
 
-/* A client gets only the message. */
+/* A client gets only the message, unless they are a list of things to accept. */
 static void collect_refusals(struct dr_cli *c, struct dr_prepared *p, struct dr_err *err)
 {
     DR_AUTO(json) json_t *refusals = dr_refusals_collect(&c->config.rules, &c->context, p, err);
-    if (c->served != NULL) {
+    const bool is_listed = dr_refusals_are_listed(refusals);
+    if (c->served != NULL || is_listed) {
         dr_refusals_append(refusals, err);
-    } else if (c->refusals == NULL) {
+    }
+    if (c->refusals == NULL && (c->served == NULL || is_listed)) {
         c->refusals = json_incref(refusals);
     }
 }

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "care/command_call.h"
 #ifdef DROVER_HTTP
+#include "engine/job/refusals.h"
 #include "net/http/http.h"
 #endif
 
@@ -175,6 +176,10 @@ static void adopt_failure(struct exchange *x, const json_t *json, const char *pl
         if (strcmp(place, places[i]) == 0) {
             x->c->place = (enum dr_error_source)i;
         }
+    }
+    json_t *refusals = json_object_get(json_object_get(json, "error"), "refusals");
+    if (x->c->refusals == NULL && dr_refusals_are_listed(refusals)) {
+        x->c->refusals = json_incref(refusals);
     }
     const bool is_state_away =
         x->c->place == DR_AT_DATA && (err->code == DR_UNREACHABLE || err->code == DR_UNKNOWN);

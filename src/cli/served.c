@@ -239,6 +239,7 @@ enum dr_code dr_cli_serve_command(const struct dr_command_call *call, json_t **o
     borrow_context(call, r);
     const enum dr_code rc = answer(r, call->body, out, err);
     *call->place = r->cli.place;
+    *call->refusals = r->cli.refusals;
     for (int i = 1; i < r->argc; i++) {
         dr_text_wipe(r->argv[i]);
     }

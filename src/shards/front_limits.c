@@ -16,10 +16,14 @@ static const struct {
 } limits[] = {
     {DR_SQL_POSTGRES, NULL,
      "these fail on a front: UPDATE of the shard key, ON CONFLICT with columns, MERGE, COPY t TO, "
-     "WHERE CURRENT OF, PREPARE TRANSACTION, and the second of two concurrent updates of a row"},
+     "WHERE CURRENT OF, PREPARE TRANSACTION"},
+    {DR_SQL_POSTGRES, NULL,
+     "concurrent updates of one row can fail, and so can SELECT FOR UPDATE: the application must "
+     "retry. A front suits tables that are mostly appended to"},
     {DR_SQL_MARIADB, NULL,
-     "Spider is not safe for general SQL. Use it for statements by key and with plain comparisons, "
-     "and test yours first; aggregates and writes travel row by row (docs/guides/fronts.md)"},
+     "Spider fronts are experimental. They suit statements by key and plain comparisons, not a "
+     "stock ORM application. Test yours first; aggregates and writes travel row by row "
+     "(docs/guides/fronts.md)"},
     {DR_SQL_POSTGRES, "snapshots",
      "a transaction sees each node as it was when it first read there: in READ COMMITTED a second "
      "SELECT misses what others have committed, and SERIALIZABLE holds only within a node"},
@@ -40,12 +44,15 @@ static const struct {
      "xmin has no meaning, and errors and triggers name a shard; writes with ONLY or ctid fail"},
     {DR_SQL_MARIADB, "filters",
      "a WHERE or ORDER BY can miss rows if it has LIKE ... ESCAPE, LOCATE, INSTR, POSITION, CHAR, "
-     "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, TRUE in JSON, or "
+     "WEIGHT_STRING, TIME or CAST with fractions of seconds, 0x03 as a number, TRUE in JSON, a "
+     "comparison with JSON_EXTRACT of a constant (Django's filter on a JSON key), or "
      "(... AND ...) IS NOT TRUE; NULLIF fails there"},
     {DR_SQL_MARIADB, "ranges",
      "with ORDER BY, GROUP BY, DISTINCT or a hint on the primary key or a unique index, several "
      "ranges of it repeat or lose rows: WHERE id = 3 OR id > 9 ORDER BY id. A hint that names two "
-     "indexes can crash the server, unless it has optimizer_switch = index_merge=off"},
+     "indexes can crash the server, unless it has optimizer_switch = index_merge=off. "
+     "UPDATE ... WHERE id IN (1, 2) reads only the columns that it names: a CHECK on another "
+     "column, as of JSON NOT NULL, fails it, and a trigger sees 0 or NULL in the others"},
     {DR_SQL_MARIADB, "order-limit",
      "LIMIT can miss rows beside EXTRACT or a stored function, WITH TIES, and after ORDER BY in a "
      "SELECT DISTINCT, a DELETE, an UPDATE or a correlated subquery. spider_direct_order_limit = 0 "
@@ -57,8 +64,8 @@ static const struct {
      "SAVEPOINT fails once a transaction has used the table, and COMMIT after a failed INSERT ... "
      "VALUES (1), (2), (2) keeps the first rows; roll back the transaction after any error"},
     {DR_SQL_MARIADB, "views-and-copies",
-     "an UPDATE through a view crashes the server, and CREATE TABLE copy LIKE t makes a second "
-     "name for the same rows, so TRUNCATE copy empties t"},
+     "an UPDATE through a view crashes the server, and a table made by CREATE TABLE copy LIKE t is "
+     "unusable"},
 };
 
 const char *admin_spider_settings(struct admin_script *x, const char *condition)

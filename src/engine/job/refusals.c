@@ -11,6 +11,8 @@
 #include "data/warning.h"
 #include "engine/operation/show.h"
 
+enum { LISTED_BYTES_MAX = DR_ERR_BYTES - 200 };
+
 static const struct {
     const char *key, *consequence;
 } consents[DR_CONSENT_COUNT] = {
@@ -65,9 +67,32 @@ static bool needs_children(const struct dr_prepared *p, struct dr_err *why)
     return true;
 }
 
+json_t *dr_refusals_list(const struct dr_warnings *warnings)
+{
+    json_t *list = json_array();
+    for (const struct dr_warning *w = dr_warnings_first(warnings); w != NULL; w = w->next) {
+        const char *name = dr_or_empty(w->accept)[0] == '\0' ? NULL : w->accept;
+        if (!w->is_hint) {
+            dr_json_push(&list,
+                         json_pack("{s:s, s:s, s:n, s:n, s:s?, s:b}", "code",
+                                   dr_code_name(DR_REFUSED), "message", w->text, "key",
+                                   "consequence", "accept", name, "warning", w->accept == NULL));
+        }
+    }
+    return list;
+}
+
+bool dr_refusals_are_listed(const json_t *refusals)
+{
+    return json_object_get(json_array_get(refusals, 0), "accept") != NULL;
+}
+
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, const struct dr_err *first)
 {
+    if (first != NULL && first->consent == DR_CONSENT_LISTED) {
+        return dr_refusals_list(p->request->warnings);
+    }
     /* A job without a store passes on the refusals of its parts, which its own keys do not lift. */
     if (first == NULL || first->consent == DR_CONSENT_NONE ||
         p->request->kind->fixed_store != NULL) {
@@ -103,14 +128,20 @@ json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_co
 void dr_refusals_append(const json_t *refusals, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
-    if (json_array_size(refusals) < 2) {
+    const bool is_listed = dr_refusals_are_listed(refusals);
+    if (refusals == NULL) {
         return;
     }
     dr_str_add(&text, err->msg);
-    for (size_t i = 1; i < json_array_size(refusals); i++) {
+    for (size_t i = is_listed ? 0 : 1; i < json_array_size(refusals); i++) {
         const json_t *refusal = json_array_get(refusals, i);
+        const char *message = dr_json_get_string(refusal, "message");
+        if (is_listed && text.len + strlen(message) > LISTED_BYTES_MAX) {
+            dr_str_addf(&text, "\n  and %zu more in \"refusals\"", json_array_size(refusals) - i);
+            break;
+        }
         if (dr_json_get_text(refusal, "key") == NULL) {
-            dr_str_addf(&text, ". It then fails: %s", dr_json_get_string(refusal, "message"));
+            dr_str_addf(&text, "%s%s", is_listed ? "\n  " : ". It then fails: ", message);
         } else {
             dr_str_addf(&text, "%s \"%s\": true (%s)", i == 1 ? ". It then also needs" : " and",
                         dr_json_get_string(refusal, "key"),

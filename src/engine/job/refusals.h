@@ -10,9 +10,13 @@
  * its key needs that kind of job. Only reads; blocks for one dry run for each key. */
 json_t *dr_refusals_collect(const struct dr_job_rules *rules, const struct dr_context *context,
                             struct dr_prepared *p, const struct dr_err *first);
+/* The form for DR_CONSENT_LISTED. None has a key; each has "accept", a name or null, and "warning",
+ * which is true if it needs no action. */
+json_t *dr_refusals_list(const struct dr_warnings *warnings);
+bool dr_refusals_are_listed(const json_t *refusals);
 /* If all that the plan of `p` selects stays because of children, warns of what else the job with
  * children would need. Blocks like dr_refusals_collect. */
 void dr_refusals_foresee(const struct dr_job_rules *rules, const struct dr_context *context,
                          struct dr_prepared *p);
-/* Appends the later ones to the message of the first. `refusals` may be NULL. */
+/* Appends the others to the message, as far as they fit. `refusals` may be NULL. */
 void dr_refusals_append(const json_t *refusals, struct dr_err *err);

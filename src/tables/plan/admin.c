@@ -2,7 +2,6 @@
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
-#include "data/warning.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
@@ -26,38 +25,6 @@ static bool has_copy(struct table_plan_planner *p, uint32_t shard, uint32_t node
 {
     const json_t *seen = table_plan_seen(p, shard, node);
     return dr_json_get_flag(seen, "exists") && dr_json_get_flag(seen, "owned");
-}
-
-bool table_plan_accepts(const struct dr_table_job *job, const char *name)
-{
-    for (uint32_t i = 0; i < job->accept_count; i++) {
-        if (strcmp(job->accept[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void table_plan_add_warnings(struct table_plan_planner *p)
-{
-    if (p->plan->step_count == 0) {
-        return;
-    }
-    dr_warnings_add_json(p->plan->warnings, json_object_get(p->plan->extra, "warnings"));
-    const json_t *limits = json_object_get(p->plan->extra, "limits");
-    for (size_t i = 0; i < json_array_size(limits); i++) {
-        const char *name = dr_json_get_string(json_array_get(limits, i), "name");
-        const char *effect = dr_json_get_string(json_array_get(limits, i), "effect");
-        if (name[0] == '\0') {
-            dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "%s", effect);
-        } else if (table_plan_accepts(p->job, name)) {
-            dr_plan_add_scope(p->plan, "accepted", "%s: %s", name, effect);
-        } else {
-            struct dr_warning *w = dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION,
-                                           "--accept %s  -- %s", name, effect);
-            w->accept = name;
-        }
-    }
 }
 
 /* --- exec --- */

@@ -29,8 +29,6 @@ enum {
     STAGE_CLOSE_RECORD,
     STAGE_FORGET,
 };
-/* Room in a refusal for its list of obstacles. */
-enum { LIST_BYTES_MAX = DR_ERR_BYTES - 300 };
 
 struct course {
     struct table_plan_planner *p;
@@ -47,62 +45,6 @@ static struct course course_of(struct table_plan_planner *p)
                            .home = dr_json_get_string(facts, "node"),
                            .parked_plain = dr_shard_stem(p->table, DR_PARKED_PLAIN),
                            .parked_front = dr_shard_stem(p->table, DR_FRONT_SPARE)};
-}
-
-/* --- obstacles --- */
-
-static bool can_be_accepted(const json_t *obstacle)
-{
-    return json_object_get(obstacle, "off") != NULL;
-}
-
-/* Lists the open obstacles as far as they fit, and returns how many do not. */
-static size_t list_open(const struct course *c, bool with_effects, struct dr_str *out)
-{
-    const json_t *all = json_object_get(c->facts, "obstacles");
-    size_t left_out = 0;
-    dr_str_clear(out);
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *one = json_array_get(all, i);
-        const bool is_told = with_effects || !can_be_accepted(one);
-        if (can_be_accepted(one) &&
-            table_plan_accepts(c->p->job, dr_json_get_string(one, "name"))) {
-            continue;
-        }
-        const char *line =
-            table_plan_text(c->p, "\n  %s%s%s%s", can_be_accepted(one) ? "--accept " : "",
-                            dr_json_get_string(one, "name"), is_told ? "  -- " : "",
-                            is_told ? dr_json_get_string(one, "effect") : "");
-        if (out->len + strlen(line) > LIST_BYTES_MAX) {
-            left_out++;
-        } else {
-            dr_str_add(out, line);
-        }
-    }
-    return left_out;
-}
-
-static enum dr_code check_obstacles(const struct course *c, struct dr_err *err)
-{
-    const json_t *all = json_object_get(c->facts, "obstacles");
-    struct dr_str list = {0};
-    size_t left_out = list_open(c, true, &list);
-    if (left_out > 0) {
-        left_out = list_open(c, false, &list);
-    }
-    const char *open = dr_plan_take_text(c->p->plan, &list);
-    if (open[0] != '\0' || left_out > 0) {
-        return dr_fail(err, DR_REFUSED,
-                       "%s: settle each of these, or accept it where the option is shown:%s%s",
-                       c->p->table, open,
-                       left_out == 0 ? "" : table_plan_text(c->p, "\n  and %zu more", left_out));
-    }
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        const json_t *one = json_array_get(all, i);
-        dr_plan_add_scope(c->p->plan, "accepted", "%s: %s", dr_json_get_string(one, "name"),
-                          dr_json_get_string(one, "effect"));
-    }
-    return DR_OK;
 }
 
 /* --- steps --- */
@@ -286,7 +228,6 @@ enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *
                         &p->to, err));
     DR_TRY(check_names_free(p, err));
     dr_plan_add_scope(p->plan, "shard key", "%s", dr_json_get_string(c.facts, "key"));
-    DR_TRY(check_obstacles(&c, err));
     add_distribution(&c);
     return DR_OK;
 }
@@ -307,7 +248,6 @@ enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err
     }
     DR_TRY(table_plan_check_alive(p, err));
     dr_plan_add_scope(p->plan, "into", "%s on %s", p->table, c.home);
-    DR_TRY(check_obstacles(&c, err));
     add_gathering(&c);
     return DR_OK;
 }

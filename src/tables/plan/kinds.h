@@ -35,8 +35,6 @@ struct dr_table_job {
     uint32_t remove_count;
     const char **remove;  /* names */
     uint32_t front_count; /* to add; the survey has them */
-    uint32_t accept_count;
-    const char **accept; /* names of obstacles */
     const char *statement, *undo;
     bool has_front_order, is_fronts_first, skips_fronts;
     const char *named; /* the node that goes down, comes up or fails over */

@@ -23,6 +23,10 @@
      DR_OPT_TEXT, .key = "accept", .is_many = true}
 /* clang-format on */
 
+#define ABOUT_FRONTS                                                                               \
+    " A front on PostgreSQL suits tables that are mostly appended to. One on MariaDB (Spider) is " \
+    "experimental: it suits statements by key and plain comparisons, not a stock ORM application."
+
 static const struct dr_option create_options[] = {
     {"columns", "DDL", "the text between the parentheses of CREATE TABLE", DR_OPT_TEXT,
      .key = "columns", .is_required = true},
@@ -171,7 +175,7 @@ const struct dr_form dr_table_create_form = {
     .help = "Creates a table NAME_sN for each shard on --rf nodes. A failure rolls everything "
             "back. Needs --columns, --shards, --rf and --node; all nodes are of one kind: sqlite:, "
             "mysql://, postgres:// or manticore:// "
-            "(docs/guides/sharding.md).",
+            "(docs/guides/sharding.md)." ABOUT_FRONTS,
     .options = create_options,
     .name_key = "table",
     .is_detached = true,
@@ -184,7 +188,8 @@ const struct dr_form dr_table_rebalance_form = {
     .help = "Copies each shard while it is in use, switches to the new copy within --fence-ms, and "
             "drops the old one after --hold. The operation can be paused, stopped and rolled back "
             "until the "
-            "hold is over. A node that does not answer is given up only when --remove names it.",
+            "hold is over. A node that does not answer is given up only when --remove names "
+            "it." ABOUT_FRONTS,
     .options = rebalance_options,
     .name_key = "table",
     .is_detached = true,
@@ -210,7 +215,7 @@ const struct dr_form dr_table_distribute_form = {
             "first column of its primary key, and puts a front in its place, with the same name, "
             "grants and numbering. It first lists what would stop working; settle that or --accept "
             "it. Until --hold is over, a rollback brings the table back with the rows written "
-            "since (docs/guides/sharding.md).",
+            "since (docs/guides/sharding.md)." ABOUT_FRONTS,
     .options = distribute_options,
     .name_key = "table",
     .is_detached = true,

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "data/consent.h"
 #include "data/warning.h"
 #include "tables/catalog/record.h"
 
@@ -415,6 +416,48 @@ static enum dr_code check_name(const struct table_plan_planner *p, struct dr_err
     return DR_OK;
 }
 
+/* Takes [{"name", "effect"}], and returns whether one is open. An obstacle needs "off" to be
+ * accepted. */
+static bool add_effects(struct table_plan_planner *p, const json_t *list, bool are_obstacles)
+{
+    bool is_open = false;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
+        const char *name = dr_json_get_string(one, "name");
+        const char *effect = dr_json_get_string(one, "effect");
+        const bool has_option = !are_obstacles || json_object_get(one, "off") != NULL;
+        if (name[0] == '\0') {
+            dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "%s", effect);
+        } else if (has_option && dr_record_lists(p->plan->request->json, "accept", name)) {
+            dr_plan_add_scope(p->plan, "accepted", "%s: %s", name, effect);
+        } else {
+            struct dr_warning *w =
+                dr_warn(p->plan->warnings, DR_WARN_AFFECTS_APPLICATION, "%s%s  -- %s",
+                        has_option ? "--accept " : "", name, effect);
+            w->accept = has_option ? name : "";
+            is_open = true;
+        }
+    }
+    return is_open;
+}
+
+/* A front's limits alone refuse no job, because the scripts of earlier releases lack them. */
+static enum dr_code check_effects(struct table_plan_planner *p, struct dr_err *err)
+{
+    const json_t *extra = p->plan->extra, *plain = json_object_get(extra, "plain");
+    bool is_refused = add_effects(p, json_object_get(plain, "obstacles"), true);
+    is_refused |= add_effects(p, json_object_get(extra, "risks"), false);
+    dr_warnings_add_json(p->plan->warnings, json_object_get(extra, "warnings"));
+    (void)add_effects(p, json_object_get(extra, "limits"), false);
+    if (!is_refused) {
+        return DR_OK;
+    }
+    dr_warnings_add_all(p->plan->request->warnings, p->plan->warnings);
+    return DR_REFUSE_WITHOUT(
+        DR_CONSENT_LISTED, err,
+        "%s: settle each of these, or accept it where the option is shown:", p->table);
+}
+
 enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
 {
     static enum dr_code (*const planners[])(struct table_plan_planner *, struct dr_err *) = {
@@ -444,6 +487,6 @@ enum dr_code table_plan(struct dr_plan *plan, struct dr_err *err)
     DR_TRY(check_name(&p, err));
     DR_TRY(planners[job->what](&p, err));
     describe(&p);
-    table_plan_add_warnings(&p);
+    DR_TRY(plan->step_count == 0 ? DR_OK : check_effects(&p, err));
     return make_facts(&p, err);
 }

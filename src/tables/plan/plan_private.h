@@ -63,8 +63,6 @@ enum dr_code table_plan_check_alive(const struct table_plan_planner *p,
                                     struct dr_err *err); /* unless down */
 
 /* --- admin.c --- */
-void table_plan_add_warnings(struct table_plan_planner *p); /* those of the survey */
-bool table_plan_accepts(const struct dr_table_job *job, const char *name);
 enum dr_code table_plan_exec(struct table_plan_planner *p, struct dr_err *err);
 enum dr_code table_plan_hold(struct table_plan_planner *p, struct dr_err *err);
 enum dr_code table_plan_adopt(struct table_plan_planner *p, struct dr_err *err);

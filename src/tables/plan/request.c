@@ -271,23 +271,17 @@ static enum dr_code parse_table(struct dr_jr *jr, struct dr_request *r, enum dr_
     return jr->rc;
 }
 
-static enum dr_code read_accepted(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+static enum dr_code check_accepted(struct dr_jr *jr, struct dr_err *err)
 {
-    struct dr_table_job *t = r->details;
     const json_t *array = NULL;
-    if (!dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array)) {
-        return jr->rc;
-    }
-    t->accept = dr_arena_alloc(r->arena, (json_array_size(array) + 1) * sizeof *t->accept);
-    for (; t->accept != NULL && t->accept_count < json_array_size(array); t->accept_count++) {
-        const char *name = json_string_value(json_array_get(array, t->accept_count));
-        if (name == NULL) {
-            return dr_fail(err, DR_INPUT, "%s.accept[%u]: expected a name from the plan's list",
-                           jr->path, t->accept_count);
+    (void)dr_jr_array(jr, "accept", false, ACCEPTED_MAX, &array);
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        if (!json_is_string(json_array_get(array, i))) {
+            return dr_fail(err, DR_INPUT, "%s.accept[%zu]: expected a name from the plan's list",
+                           jr->path, i);
         }
-        t->accept[t->accept_count] = dr_arena_strdup(r->arena, name);
     }
-    return DR_OK;
+    return jr->rc;
 }
 
 static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -301,7 +295,7 @@ static enum dr_code parse_create(struct dr_jr *jr, struct dr_request *r, struct 
     read_span(jr, "timeout_s", DR_SECOND_MS, 1, SECONDS_MAX, TIMEOUT_S, &t->give_up_s);
     (void)dr_jr_bool(jr, "if_not_exists", false, &t->if_exists);
     DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "nodes", true, err) : jr->rc);
-    return read_accepted(jr, r, err);
+    return check_accepted(jr, err);
 }
 
 /* The times of a job that copies rows and switches to them. */
@@ -346,7 +340,7 @@ static enum dr_code parse_plain(struct dr_jr *jr, struct dr_request *r, enum dr_
                            jr->path);
         }
     }
-    return read_accepted(jr, r, err);
+    return check_accepted(jr, err);
 }
 
 static enum dr_code parse_distribute(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
@@ -367,7 +361,7 @@ static enum dr_code parse_rebalance(struct dr_jr *jr, struct dr_request *r, stru
     jr->rc = parse_table(jr, r, DR_TABLE_REBALANCE, err);
     read_switch_times(jr, r);
     DR_TRY(read_fronts(jr, r, err) == DR_OK ? read_nodes(jr, r, "add", false, err) : jr->rc);
-    DR_TRY(read_accepted(jr, r, err));
+    DR_TRY(check_accepted(jr, err));
     return read_remove(jr, r, err);
 }
 

@@ -13,7 +13,7 @@ struct front_survey {
     struct dr_shard_id id;
     uint32_t front_count;
     struct dr_warnings *warnings;
-    json_t *limits; /* belongs to the survey */
+    json_t *limits, *risks; /* belong to the survey; a risk refuses the job */
 };
 
 static enum dr_code try_columns(struct front_survey *v, struct dr_store *node, struct dr_err *err)
@@ -115,8 +115,9 @@ static enum dr_code check_replication(struct front_survey *v, const json_t *node
         return DR_OK;
     }
     if (risk.is_known && !dr_record_lists(v->request, "accept", "replicas")) {
-        return dr_fail(err, DR_REFUSED, "%s: %s. If replication is safe, add --accept replicas",
-                       name, risk.effect);
+        json_t *one =
+            json_pack("{s:s, s:s++}", "name", "replicas", "effect", name, ": ", risk.effect);
+        return json_array_append_new(v->risks, one) == 0 ? DR_OK : dr_fail_text(err);
     }
     dr_warn(v->warnings, DR_WARN_AFFECTS_APPLICATION, "%s: %s", name, risk.effect);
     return DR_OK;
@@ -143,6 +144,8 @@ enum dr_code fleet_fronts_survey(const json_t *request, json_t *survey, struct d
     }
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_ERR_BYTES);
     v.warnings = dr_warnings_create(arena);
+    v.risks = json_array();
+    DR_TRY(dr_json_set(survey, "risks", v.risks, err));
     if (has_new_front) {
         (void)json_object_set_new(survey, "limits", json_array()); /* NULL fails at the first one */
         v.limits = json_object_get(survey, "limits");

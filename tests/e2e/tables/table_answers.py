@@ -173,7 +173,7 @@ def an_old_front_is_updated(f):
     else:
         f.change("users", "CREATE INDEX n ON {shard} (n)")
         definition = f.ask("SHOW CREATE TABLE users")[0][1]
-        f.ask("DROP TABLE users; " + re.sub(", auto_increment_mode [^']*", "", definition))
+        f.ask("DROP TABLE users; " + re.sub(r", auto_increment_mode [^']*|\w+_decoy |ENGINES% ", "", definition))
         f.ask("SET GLOBAL spider_direct_aggregate = ON")
         f.must("health", says="spider_direct_aggregate = OFF")
         f.ask("SET GLOBAL spider_direct_aggregate = OFF")
@@ -194,8 +194,9 @@ def a_person_accepts_what_differs(f):
             keys.write(b"asked\n")
             return run_drover(f.case.drover.data, *args, code=None, stdin=stdin)
     first = ask_at_terminal()
-    options = [word for found in re.findall(r"(--accept) (\S+)", first.stderr) for word in found]
+    options = [word for found in re.findall(r"(--accept) (\S+)  -- ", first.stderr) for word in found]
     must(first.returncode == REFUSED and "snapshots" in options, first.stderr)
+    must(first.stderr.rstrip().endswith(" ".join(options)), "the last line is not the whole command")
     must(ask_at_terminal(*options[2:]).returncode == REFUSED, "one was not accepted")
     must(ask_at_terminal(*options).returncode == 0, "all were accepted")
     f.must("table", "drop", "asked", "--hold", "0s", *YES)

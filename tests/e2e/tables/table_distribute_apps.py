@@ -94,7 +94,7 @@ def django_keeps_working(site):
     django("create")
     django("plain")
     refusal = site.drover.run(*site.distribute("shop_order"))[1]
-    names = re.findall(r"--accept (foreign-key:\w+)", refusal)
+    names = re.findall(r"--accept (foreign-key:\w+)  -- ", refusal)
     must(len(names) == 2, f"not two foreign keys: {refusal}")
     site.drover.must(*site.distribute("shop_order", *names, shards=4))
     django("front")

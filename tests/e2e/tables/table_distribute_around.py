@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cases of test_table_distribute.py for what surrounds a table: privileges, replication, comments and options."""
 import contextlib
+import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 
 from test_table import Daemon
-from table_apps import admin_url
+from table_apps import SPIDER, admin_url
 from table_distribute_site import PATIENT
 from table_steps import YES, kill_at
 from shard_nodes import Server
 from sql_wire import SqlError
-from harness import REFUSED, ask_json, must
+from harness import REFUSED, ask, ask_json, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
@@ -249,6 +251,35 @@ def a_job_over_http_gets_the_warnings(site):
     must("--accept snapshots" in warnings and "--accept locks" not in warnings, warnings)
 
 
+def one_attempt_explains_everything_to_accept(site):
+    keys = [f"items_{n}_with_the_long_name_that_a_framework_gives_fk" for n in range(30)]
+    columns = (f"c{n} INT, CONSTRAINT {key} FOREIGN KEY (c{n}) REFERENCES people (id)" for n, key in enumerate(keys))
+    site.ask("CREATE TABLE people (id INT PRIMARY KEY)",
+             f"CREATE TABLE items (id INT PRIMARY KEY, {', '.join(columns)})")
+    wanted = {"snapshots", *(f"foreign-key:{key}" for key in keys)}
+    caution = "SELECT FOR UPDATE" if site.kind == "postgres" else "experimental"
+    job = {"kind": "table.distribute", "table": "items", "url": site.url("shop"), "nodes": [site.url("n1")],
+           "shards": 1, "accept": ["upserts"]}
+    words = (*site.distribute("items"), "--dry-run")
+
+    def attempt(*more):
+        out = site.drover.must(*words, "--json", *more, wanted=REFUSED, says=caution)
+        explained = re.findall(r"^  --accept (\S+)  -- \S", out, re.M)
+        error = json.loads(out.splitlines()[-1])["error"]
+        must(wanted <= set(explained), out)
+        must([one["accept"] for one in error["refusals"] if not one["warning"]] == explained, error)
+        return explained, shlex.split(error["command"])[-2 * len(explained):]
+    names, options = attempt()
+    must("--accept" not in site.drover.must(*words, *options, says=caution), "something is still open")
+    daemon = Daemon(site)
+    try:
+        must(attempt("--server", daemon.url) == (names, options), "a client gets another list")
+        error = json.loads(ask(daemon.port, "POST", "/operations", job)[1])["error"]
+        must([one["accept"] for one in error["refusals"] if not one["warning"]] == names, error)
+    finally:
+        daemon.stop()
+
+
 def a_switch_gets_more_time(site):
     site.ask(*ITEMS)
     op = kill_at(site, "fleet.plain.swap", *site.distribute("items"))
@@ -268,7 +299,7 @@ def replicating_server(site):
     is_postgres = site.kind == "postgres"
     os.chmod(site.dir, 0o755)
     source = Server(site.kind, os.path.join(site.dir, "source"), ("shop",),
-                    *(("-c", "wal_level=logical") if is_postgres else ("--log-bin=bin", "--server-id=7")))
+                    *(("-c", "wal_level=logical") if is_postgres else (*SPIDER, "--log-bin=bin", "--server-id=7")))
     try:
         site.ask(ITEMS[0])
         with contextlib.closing(source.connect("shop", True)) as link:
@@ -308,6 +339,7 @@ def replication_is_not_broken(site):
 
 
 SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
-         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows, a_job_over_http_gets_the_warnings)
+         a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows, a_job_over_http_gets_the_warnings,
+         one_attempt_explains_everything_to_accept)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)
