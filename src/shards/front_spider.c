@@ -1,12 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A front on MariaDB: a Spider table with one partition per shard. ALTER and DROP of such a table
- * change only its definition and never reach the nodes. */
+ * change only its definition and never reach the nodes.
+ *
+ * A copy of the definition must not reach the shards. So each partition has two links, a decoy and
+ * then the shard, and Spider uses the first that has not failed. drover marks the decoy as failed.
+ * Spider keeps that mark in mysql.spider_tables, through ALTER, RENAME and restarts, but a table
+ * that is created from a dump starts without it. A copy of the whole server has the mark too. */
 #include <string.h>
 
 #include "base/words.h"
 #include "shards/front_private.h"
 
 #include <text/shards/sql/mariadb_counting.sql.h>
+#include <text/shards/sql/mariadb_decoy.sql.h>
+#include <text/shards/sql/mariadb_definer.sql.h>
 #include <text/shards/sql/mariadb_generated.sql.h>
 
 #define OWN_COUNTER "auto_increment_mode \"1\""
@@ -24,6 +31,22 @@
 
 /* Tells a purge that the shards can read an index in order, although the front cannot. */
 #define ORDERED " COMMENT 'drover: ordered'"
+
+/* No such table exists, so statements fail. But Spider asks for its status with LIKE, so a copy can
+ * be opened, which a dump's CREATE TRIGGER does. */
+#define DECOY_TABLE "ENGINES%"
+#define SKIP_DECOY "link_status \"3 1\", "
+
+/* In other modes, Spider would use the decoy's names in statements for the shard. */
+#define ONE_LINK "active_link_count \"1\", bka_mode \"0\", select_column_mode \"1\""
+
+/* A server that leads to no shard. A table opens only if all servers that it names exist. */
+#define STUB "FOREIGN DATA WRAPPER mysql OPTIONS (SOCKET '/dev/null', OWNER 'stub')"
+#define REAL_SERVERS "SELECT Server_name FROM mysql.servers WHERE Owner <> 'stub'"
+
+#define LINKS                                                                                      \
+    "mysql.spider_tables WHERE db_name = BINARY CONVERT(DATABASE() USING filename) AND "           \
+    "SUBSTRING_INDEX(table_name, '#', 1) = '{shard}'"
 
 enum { COUNTER_WAIT_S = 2 };
 
@@ -53,8 +76,8 @@ static void add_server(struct admin_script *x, const char *name, const struct dr
     }
     dr_sql_exec(
         &x->sql,
-        "CREATE SERVER IF NOT EXISTS %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)",
-        name, url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
+        "CREATE OR REPLACE SERVER %s FOREIGN DATA WRAPPER mysql OPTIONS (PORT %u%s%s%s%s%s)", name,
+        url->port, option(x, "HOST", url->host), option(x, "SOCKET", url->socket),
         option(x, "DATABASE", url->database), option(x, "USER", url->user),
         option(x, "PASSWORD", url->password));
 }
@@ -71,26 +94,47 @@ static void ask_server(struct admin_script *x, const char *server)
     (void)admin_list(x, "SELECT spider_direct_sql('DO 0', '', 'srv \"%s\"')", server);
 }
 
+/* Older dumps name the server, so a stub remains until the front's last server goes. */
 static void drop_server(struct admin_script *x, const char *server)
 {
+    const char *others = dr_sql_format(&x->sql, "INSTR(Server_name, '%s') AND Server_name <> '%s'",
+                                       admin_server_prefix(x), server);
+    if (json_array_size(admin_list(x, REAL_SERVERS " AND %s", others)) > 0) {
+        dr_sql_exec(&x->sql, "CREATE OR REPLACE SERVER %s " STUB, server);
+        return;
+    }
+    admin_exec_all(
+        x,
+        admin_list(
+            x, "SELECT CONCAT('DROP SERVER IF EXISTS ', Server_name) FROM mysql.servers WHERE %s",
+            others));
     dr_sql_exec(&x->sql, "DROP SERVER IF EXISTS %s", server);
 }
 
-static const char *place_of(struct admin_script *x, struct admin_layout layout, size_t shard)
+static const char *decoy_server(struct admin_script *x)
 {
-    return dr_sql_format(&x->sql, "srv \"%s\", table \"%s\"", admin_at(layout.servers, shard),
-                         admin_at(layout.tables, shard));
+    return dr_sql_format(&x->sql, "%sdecoy", admin_server_prefix(x));
+}
+
+static void add_decoy(struct admin_script *x)
+{
+    dr_sql_exec(&x->sql, "CREATE SERVER IF NOT EXISTS %s " STUB, decoy_server(x));
 }
 
 /* In mode 1 the front counts by itself. By default, every insert would lock the last row of every
  * shard, and two inserts would wait for each other on different nodes. */
-static const char *partitioning(struct admin_script *x, const char *key, struct admin_layout layout)
+static const char *partitioning(struct admin_script *x, const char *key, struct admin_layout layout,
+                                const char *status)
 {
+    const char *decoy = decoy_server(x);
     struct dr_str out = {0};
     dr_str_addf(&out, "PARTITION BY KEY (%s) (", key);
     for (size_t shard = 0; shard < json_array_size(layout.servers); shard++) {
-        dr_str_addf(&out, "%sPARTITION s%zu COMMENT = '%s, " OWN_COUNTER ", " OWN_FILTERS "'",
-                    shard == 0 ? "" : ", ", shard, place_of(x, layout, shard));
+        dr_str_addf(&out,
+                    "%sPARTITION s%zu COMMENT = 'srv \"%s %s\", table \"%s %s\", "
+                    "%s" ONE_LINK ", " OWN_COUNTER ", " OWN_FILTERS "'",
+                    shard == 0 ? "" : ", ", shard, decoy, admin_at(layout.servers, shard),
+                    DECOY_TABLE, admin_at(layout.tables, shard), status);
     }
     dr_str_addc(&out, ')');
     return dr_sql_keep(&x->sql, &out);
@@ -203,18 +247,34 @@ static void exec_if_allowed(struct admin_script *x, const char *statement)
 
 typedef void exec_fn(struct admin_script *x, const char *statement);
 
+static bool has_trigger(struct admin_script *x, const char *condition)
+{
+    return json_array_size(
+               admin_list(x,
+                          "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = "
+                          "DATABASE() AND EVENT_OBJECT_TABLE = '%s' AND %s",
+                          x->id->name, condition)) > 0;
+}
+
+/* The definer is the database's owner if possible, or else this account. Any other is replaced,
+ * since the trigger fails once its definer has been dropped. */
 static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event, const char *body)
 {
     const char *name = dr_sql_format(&x->sql, "drover_%ss_%s", event, x->id->owner);
-    if (json_array_size(admin_list(
-            x,
-            "SELECT 1 FROM information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() "
-            "AND EVENT_OBJECT_TABLE = '%s' AND TRIGGER_NAME = '%s'",
-            x->id->name, name)) == 0) {
-        exec(x, dr_sql_format(&x->sql,
-                              "SET STATEMENT lock_wait_timeout = %d FOR CREATE TRIGGER "
-                              "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
-                              ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body));
+    const char *owner = admin_at(admin_query(x, mariadb_definer_sql), 0);
+    const char *create = dr_sql_format(
+        &x->sql,
+        "SET STATEMENT lock_wait_timeout = %d FOR CREATE OR REPLACE DEFINER = {definer} TRIGGER "
+        "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
+        ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body);
+    const char *match =
+        dr_sql_format(&x->sql, "TRIGGER_NAME = '%s' AND DEFINER IN (%s, {also})", name,
+                      dr_sql_literal(&x->sql, admin_replace(x, owner, "'", "")));
+    if (owner[0] != '\0' && !has_trigger(x, admin_replace(x, match, "{also}", "NULL"))) {
+        exec_if_allowed(x, admin_replace(x, create, "{definer}", owner));
+    }
+    if (!has_trigger(x, admin_replace(x, match, "{also}", "CURRENT_USER"))) {
+        exec(x, admin_replace(x, create, "{definer}", "CURRENT_USER"));
     }
 }
 
@@ -283,9 +343,12 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
     const char *from = strchr(admin_text(model, "SHOW CREATE TABLE \"%s\"", shard), '(');
     const char *upto = from == NULL ? NULL : strstr(from, "\n)");
     if (upto != NULL && key[0] != '\0') {
+        add_decoy(x);
+        /* A dump of all databases brings these rows, and its CREATE TABLE then fails on them. */
+        exec_if_allowed(x, admin_fill(x, "DELETE FROM " LINKS));
         dr_sql_exec(&x->sql, "CREATE TABLE \"%s\" %s) ENGINE = SPIDER COLLATE = %s %s %s",
                     x->id->name, front_columns(x, from, upto, key), collation, comment(x),
-                    partitioning(x, key, layout));
+                    partitioning(x, key, layout, SKIP_DECOY));
         add_triggers(x, exec_always);
         apply_settings(x);
     } else if (dr_sql_ok(&model->sql)) {
@@ -297,6 +360,7 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
 /* By default Spider would lock the shards as well, and drover could not fence them. */
 static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
 {
+    add_decoy(x); /* for a front of an earlier release; impossible under the lock */
     dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u",
                 silence_ms / 1000);
     dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
@@ -316,8 +380,11 @@ static void hand_over_counter(struct admin_script *x, const char *definition,
 {
     static const char before[] = "\n) ENGINE=SPIDER AUTO_INCREMENT=";
     const char *next = strstr(definition, before);
+    const char *places = admin_replace(x, definition, DECOY_TABLE " ", "");
     for (size_t shard = 0; next != NULL && shard < json_array_size(layout.servers); shard++) {
-        if (strstr(definition, place_of(x, layout, shard)) == NULL) {
+        if (strstr(places,
+                   dr_sql_format(&x->sql, "%s\", table \"%s\"", admin_at(layout.servers, shard),
+                                 admin_at(layout.tables, shard))) == NULL) {
             const char *digits = next + strlen(before);
             (void)admin_list(x,
                              "SELECT spider_direct_sql('ALTER TABLE `%s` WAIT %d AUTO_INCREMENT = "
@@ -329,20 +396,58 @@ static void hand_over_counter(struct admin_script *x, const char *definition,
     }
 }
 
-static void point(struct admin_script *x, struct admin_layout layout)
+/* The first ALTER sets the mark, and the second takes it out of the definition. The server finishes
+ * the block even if drover dies. */
+static void link_to(struct admin_script *x, struct admin_layout layout)
 {
     static const char before[] = "\n PARTITION BY KEY (";
-    const char *definition = admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name);
-    const char *from = strstr(definition, before);
-    if (from != NULL) {
-        hand_over_counter(x, definition, layout);
-        from += strlen(before);
-        const char *key = dr_sql_format(&x->sql, "%.*s", (int)strcspn(from, "\n") - 1, from);
-        dr_sql_exec(&x->sql, "ALTER TABLE \"%s\" %s %s", x->id->name, comment(x),
-                    partitioning(x, key, layout));
-    } else if (dr_sql_ok(&x->sql)) {
+    const char *from = strstr(admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), before);
+    if (from == NULL) {
         dr_sql_fail(&x->sql, DR_CONFLICT, "the front's table %s is no longer partitioned by key",
                     x->id->name);
+        return;
+    }
+    from += strlen(before);
+    const char *key = dr_sql_format(&x->sql, "%.*s", (int)strcspn(from, "\n") - 1, from);
+    const char *alter = dr_sql_format(&x->sql, "ALTER TABLE \"%s\" %s", x->id->name, comment(x));
+    dr_sql_exec(&x->sql,
+                "SET STATEMENT lock_wait_timeout = %d FOR BEGIN NOT ATOMIC %s %s; %s %s; END",
+                ADMIN_UPDATE_WAIT_S, alter, partitioning(x, key, layout, SKIP_DECOY), alter,
+                partitioning(x, key, layout, ""));
+}
+
+static void point(struct admin_script *x, struct admin_layout layout)
+{
+    hand_over_counter(x, admin_text(x, "SHOW CREATE TABLE \"%s\"", x->id->name), layout);
+    link_to(x, layout);
+    unlock(x);
+    const char *aim = admin_replace(x, mariadb_decoy_sql, "{decoy}", decoy_server(x));
+    exec_always(x, admin_replace(x, aim, "{server}", admin_at(layout.servers, 0)));
+}
+
+/* Whether a link in use leads to no shard. False if the account may not read the links. */
+static bool is_stale(struct admin_script *x)
+{
+    if (!dr_sql_ok(&x->sql)) {
+        return false;
+    }
+    const json_t *found = admin_query(
+        x, admin_fill(x, "SELECT 1 FROM " LINKS
+                         " AND link_status <> 3 AND BINARY server NOT IN (" REAL_SERVERS ")"));
+    return !dr_sql_forgive(&x->sql, DR_DENIED) && json_array_size(found) > 0;
+}
+
+/* A restored front may have old columns. It is made anew, unless that would
+ * lose a user's trigger. One without any triggers may name shards that are gone. */
+static void claim(struct admin_script *x, struct admin_script *model, struct admin_layout layout)
+{
+    const bool is_restored = is_stale(x);
+    if (is_restored && !has_trigger(x, "LEFT(TRIGGER_NAME, 7) <> 'drover_'")) {
+        dr_sql_exec(&x->sql, "DROP TABLE \"%s\" WAIT %d", x->id->name, ADMIN_UPDATE_WAIT_S);
+        make(x, model, layout);
+    } else if (is_restored || !has_trigger(x, "TRUE")) {
+        add_decoy(x);
+        link_to(x, layout);
     }
 }
 
@@ -362,7 +467,7 @@ enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_shard_id
 }
 
 const struct admin_front admin_front_spider = {
-    .list_servers = "SELECT Server_name FROM mysql.servers",
+    .list_servers = REAL_SERVERS,
     .drop = "DROP TABLE \"{shard}\"",
     .prepare = prepare,
     .add_server = add_server,
@@ -370,6 +475,8 @@ const struct admin_front admin_front_spider = {
     .ask_server = ask_server,
     .drop_server = drop_server,
     .make = make,
+    .is_stale = is_stale,
+    .claim = claim,
     .update = update,
     .lock = lock,
     .unlock = unlock,
