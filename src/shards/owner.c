@@ -50,10 +50,34 @@ enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id, co
     return admin_end(&x);
 }
 
+/* As postgres_forget.sql. The lock keeps another table from being claimed meanwhile. */
+static void forget_on_mariadb(struct admin_script *x)
+{
+    const bool has_records = json_array_size(admin_comment(x, "drover_shards")) > 0;
+    const bool has_changes = json_array_size(admin_comment(x, "drover_changes")) > 0;
+    const char *notes = dr_sql_format(&x->sql, "drover_owners WRITE%s%s",
+                                      has_records ? ", drover_shards WRITE" : "",
+                                      has_changes ? ", drover_changes WRITE" : "");
+    dr_sql_exec(&x->sql, "LOCK TABLES %s WAIT 2", notes);
+    const json_t *owners = has_records ? admin_query(x, "SELECT owner FROM drover_shards") : NULL;
+    if (!admin_lists(owners, x->id->owner)) {
+        dr_sql_exec(&x->sql, "DELETE FROM drover_owners WHERE owner = '%s'", x->id->owner);
+    }
+    if (json_array_size(owners) + json_array_size(admin_query(x, "SELECT 1 FROM drover_owners")) ==
+        0) {
+        dr_sql_exec(&x->sql, "DROP TABLE %s", admin_replace(x, notes, " WRITE", ""));
+    }
+    dr_sql_exec(&x->sql, "UNLOCK TABLES"); /* after a failure, the caller closes the connection */
+}
+
 enum dr_code dr_shard_forget(struct dr_store *s, const struct dr_shard_id *id, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    dr_sql_exec(&x.sql, "%s", admin_replace(&x, postgres_forget_sql, "{owner}", id->owner));
+    if (x.sql.is_pg) {
+        dr_sql_exec(&x.sql, "%s", admin_replace(&x, postgres_forget_sql, "{owner}", id->owner));
+    } else {
+        forget_on_mariadb(&x);
+    }
     return admin_end(&x);
 }
 

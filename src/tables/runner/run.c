@@ -138,7 +138,6 @@ static void forget_on_nodes(struct fleet *f, const json_t *entry)
     const char *op = dr_json_get_string(entry, "op");
     if ((strcmp(op, "table_remove") != 0 && strcmp(op, "table_release") != 0) ||
         fleet_read_record(f, table, &record, NULL) != DR_OK ||
-        strcmp(dr_json_get_string(record, "engine"), "postgres") != 0 ||
         strcmp(dr_json_get_string(record, "routing"), "front") != 0) {
         return;
     }

@@ -108,6 +108,7 @@ def a_lost_front_is_restored(shop):
     shop.ask("SELECT w FROM bills")
     shop.drover.must(*shop.undistribute("bills"))
     shop.check_tidy()
+    must("drover" not in shop.dump("--routines"), "something of drover is left in the database")
 
 
 def a_front_is_restored_on_an_empty_server(shop):
