@@ -15,6 +15,7 @@ struct dr_option;
 struct dr_plan;
 struct dr_prepared;
 struct dr_request;
+struct dr_retired;
 struct dr_runner;
 struct dr_sample;
 struct dr_store;
@@ -88,6 +89,9 @@ struct dr_kind {
      * some later time. `facts` are those of the plan. Only reads; blocks. */
     enum dr_code (*guard_rollback)(const struct json_t *facts, const char *op_uid,
                                    struct dr_err *err);
+    /* Answers for other jobs (engine/operation/retired.h). It is called before each of their
+     * batches, so it must return at once for a store or a name that cannot be its own. */
+    enum dr_code (*find_live)(struct dr_retired *r, struct dr_err *err);
     /* Frees what `details` owns outside the arena, when the request is destroyed. */
     void (*release)(void *details);
     const char *rollback_warning; /* shown before every rollback; may be NULL */

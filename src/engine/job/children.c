@@ -51,8 +51,8 @@ enum purpose { TO_PREVIEW, TO_RUN_AS_PREVIEWED, TO_RUN };
 
 /* `tuning` replaces the configuration's, unless it is NULL. */
 static enum dr_code prepare(const struct dr_context *context, const json_t *job,
-                            const json_t *tuning, enum purpose purpose, struct dr_prepared *out,
-                            struct dr_err *err)
+                            const json_t *tuning, int64_t parent_id, enum purpose purpose,
+                            struct dr_prepared *out, struct dr_err *err)
 {
     struct dr_job_rules rules = {0};
     enum dr_error_source place = DR_AT_NOTHING;
@@ -72,6 +72,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
         return dr_fail_text(err);
     }
     DR_TRY(dr_job_parse(&rules, copy, "job", out, err));
+    out->parent_id = parent_id;
     out->request->is_preview = purpose == TO_PREVIEW;
     out->request->is_rehearsed = purpose == TO_RUN_AS_PREVIEWED;
     dr_sqldb_catalog_begin();
@@ -83,7 +84,7 @@ static enum dr_code prepare(const struct dr_context *context, const json_t *job,
 enum dr_code dr_child_preview(const struct dr_context *context, const json_t *job,
                               struct dr_prepared *out, struct dr_err *err)
 {
-    return prepare(context, job, NULL, TO_PREVIEW, out, err);
+    return prepare(context, job, NULL, 0, TO_PREVIEW, out, err);
 }
 
 bool dr_child_is_step(const struct dr_lease *lease)
@@ -208,7 +209,7 @@ static enum dr_code plan_child(const struct call *c, const json_t *job, enum pur
 {
     DR_AUTO(json) json_t *tuning = NULL;
     DR_TRY(read_tuning(c, &tuning, err));
-    DR_TRY(prepare(c->context, job, tuning, purpose, p, err));
+    DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, p, err));
     DR_TRY(confirm_store(c, job, p, err));
     if (dr_job_is_nothing_due(p)) {
         return summary_out == NULL ? DR_OK : dr_plan_to_json(p->plan, false, summary_out, err);

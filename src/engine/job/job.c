@@ -16,6 +16,7 @@
 #include "engine/job/promise.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/retired.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/show.h"
 #include "engine/operation/space.h"
@@ -243,6 +244,21 @@ static void warn_of_files(struct dr_request *r)
     }
 }
 
+/* A preview is part of its parent's plan, which checks its own names. */
+static enum dr_code check_live(const struct dr_context *context, const struct dr_prepared *p,
+                               bool is_gone, struct dr_err *err)
+{
+    const struct dr_request *r = p->request;
+    for (uint32_t i = 0; context != NULL && !r->is_preview && i < r->collections.count; i++) {
+        const char *name = r->collections.name[i];
+        const char *dot = r->source_op != 0 ? strchr(name, '.') : NULL; /* into SCHEMA.TABLE */
+        struct dr_retired asked = {context->queue, r->store_url, dot != NULL ? dot + 1 : name,
+                                   p->parent_id, .is_gone = is_gone};
+        DR_TRY(dr_retired_check(&asked, err));
+    }
+    return DR_OK;
+}
+
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_error_source *place_out, struct dr_err *err)
@@ -255,6 +271,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
         warn_of_files(p->request);
     }
     DR_TRY(open_session(context, p, err));
+    DR_TRY(check_live(context, p, false, err));
     if (context != NULL && context->queue != NULL && p->session.store != NULL &&
         !p->request->is_preview && find_earlier(context->queue, p, err) != DR_OK) {
         dr_err_clear(err); /* the guards then take the job for a new one */
@@ -272,6 +289,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     *place_out = DR_AT_NOTHING;
     DR_TRY(dr_request_resolve(p->request, p->survey, err));
     DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
+    DR_TRY(check_live(context, p, false, err));
     DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
     uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
@@ -290,6 +308,11 @@ enum dr_code dr_job_plan(const struct dr_job_rules *rules, const struct dr_conte
 {
     enum dr_code rc = survey_and_plan(rules, context, p, place_out, err);
     dr_sqldb_lend(false);
+    struct dr_err why = {0};
+    if (rc == DR_NOT_FOUND && p->session.store != NULL &&
+        check_live(context, p, true, &why) == DR_REFUSED) {
+        dr_wrap(err, "%s", why.msg);
+    }
     if (rc != DR_OK) {
         dr_request_explain(p->request, rc, err);
     }

@@ -10,6 +10,7 @@
 #include "base/words.h"
 #include "engine/request/parse.h"
 #include "sql/db/sqldb_url.h"
+#include "store/sharded.h"
 
 static const char *const built_in[] = {"admin",   "config",   "local",
                                        "system*", "sqlite_*", "drover_*"};
@@ -126,6 +127,11 @@ enum dr_code dr_protect_guard(const struct dr_protect *protect, const json_t *na
 
 static enum dr_code guard_built_in(const char *name, struct dr_err *err)
 {
+    if (dr_glob_match("drover_held_*_s*", name)) {
+        const char *shard = name + strlen("drover_held_");
+        return dr_fail(err, DR_REFUSED, "%s is a retired copy; name the sharded table %.*s", name,
+                       (int)dr_sharded_stem_bytes(shard), shard);
+    }
     for (size_t i = 0; i < BUILT_IN_COUNT; i++) {
         if (dr_glob_match(built_in[i], name)) {
             return refuse_name(name, built_in[i], "built in", err);

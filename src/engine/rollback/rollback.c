@@ -12,6 +12,7 @@
 #include "engine/custody/custody.h"
 #include "engine/custody/mark.h"
 #include "engine/operation/logins.h"
+#include "engine/operation/retired.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
@@ -196,6 +197,17 @@ static enum dr_code ask_kind(const struct dr_rollback *r, struct dr_err *err)
     return kind->guard_rollback(json_object_get(summary, "layout"), r->op.uid, err);
 }
 
+/* Each batch checks this too. So a running operation may stop at once, and a store may be away. */
+static bool is_retired(const struct dr_rollback *r, struct dr_err *err)
+{
+    struct dr_retired asked = {r->queue, r->op.store_url, .op_id = r->op.id};
+    struct dr_step_fact first;
+    uint32_t count = 0;
+    return dr_op_status_is_resting(r->op.status) && r->op.items_done > 0 &&
+           dr_queue_facts(r->queue, r->op.id, r->to_step, &first, 1, &count, err) == DR_OK &&
+           count > 0 && dr_retired_check_undo(&asked, first.collection, r->fit, err) == DR_REFUSED;
+}
+
 static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollback_request *request,
                                   enum dr_error_source *place_out, struct dr_err *err)
 {
@@ -218,7 +230,8 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
     }
     DR_TRY(ask_kind(r, err));
     DR_TRY(take_dest(r, request, place_out, err));
-    return take_url(r, request, &facts.store, place_out, err);
+    DR_TRY(take_url(r, request, &facts.store, place_out, err));
+    return is_retired(r, err) ? DR_REFUSED : DR_OK;
 }
 
 enum dr_code dr_rollback_init(struct dr_rollback *r, struct dr_queue *q,

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/json.h"
 #include "base/json_scan.h"
+#include "engine/operation/retired.h"
 #include "engine/request/slices.h"
 #include "engine/step/step_private.h"
 
@@ -160,11 +161,29 @@ static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
     return DR_OK;
 }
 
+/* The collection may have been replaced since the plan, or since the last batch. */
+static enum dr_code check_live(const struct dr_step_run *run, struct dr_err *err)
+{
+    const struct dr_lease *l = run->lease;
+    struct dr_retired r = {run->env->queue, l->store_url, .op_id = l->op_id, .is_implied = true};
+    const char *name = run->spec.range.collection; /* NULL in a runner's step */
+    if (l->kind != DR_STEP_ERASE || l->store_url == NULL || (l->is_undo && l->mark.done == 0)) {
+        return DR_OK;
+    }
+    DR_AUTO(json) json_t *query = name == NULL ? json_loads(l->query, 0, NULL) : NULL;
+    name = name != NULL ? name : dr_json_get_string(json_object_get(query, "range"), "collection");
+    r.name = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
+    return l->is_undo && run->env->undo != NULL
+               ? dr_retired_check_undo(&r, name, run->env->undo->restore.fit, err)
+               : dr_retired_check(&r, err);
+}
+
 enum dr_code dr_step_batch(struct dr_step_run *run, const struct dr_budget *budget,
                            struct dr_step_report *report, struct dr_err *err)
 {
     *report = (struct dr_step_report){0};
     DR_TRY(dr_step_check_legal(run, err));
+    DR_TRY(check_live(run, err));
     DR_TRY(run->lease->kind == DR_STEP_ERASE && !run->lease->is_undo
                ? dr_step_batch_within_ceiling(run, budget, report, err)
                : run->ops->batch(run, budget, report, err));

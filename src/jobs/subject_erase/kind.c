@@ -137,6 +137,7 @@ static void release(void *details)
     dr_subject_map_destroy(e->map);
     json_decref(e->people);
     json_decref(e->known);
+    json_decref(e->retired);
 }
 
 static const struct dr_option keys[] = {

@@ -30,6 +30,7 @@ struct subject_erasure {
     struct dr_subject_map *map;
     struct dr_err no_map; /* why the default map could not be read; planning reports it */
     json_t *people, *known;
+    json_t *retired;     /* see engine/operation/retired.h; or NULL */
     int64_t received_ms; /* 0: now */
     bool is_replay;      /* replay.c fills `people` and `known` */
     int64_t replay_since_ms;

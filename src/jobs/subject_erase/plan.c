@@ -228,6 +228,7 @@ enum dr_code subject_erasure_plan(struct dr_plan *p, struct dr_err *err)
     const uint64_t most = own == 0 || (tuned != 0 && tuned < own) ? tuned : own;
     uint64_t estimated = 0;
     p->facts = subject_search_json(&e->search);
+    (void)json_object_set(p->facts, "retired", e->retired);
     if (p->facts == NULL) {
         return dr_fail_text(err);
     }

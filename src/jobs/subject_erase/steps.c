@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "data/warning.h"
 #include "engine/custody/certificate.h"
 #include "engine/expiry/erasures.h"
 #include "engine/job/children.h"
 #include "engine/legal/legal_hold.h"
+#include "engine/operation/retired.h"
 #include "engine/plan/warnings.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
@@ -517,6 +519,24 @@ static json_t *record_new_people(struct preparer *p)
     return record;
 }
 
+/* A map may name a retired copy beside the live one, so that the person goes from both at once. */
+static void check_live(struct preparer *p, const struct dr_subject_place *place)
+{
+    struct subject_search *s = p->search;
+    struct subject_erasure *e = p->erasure;
+    struct dr_retired r = {p->context->queue, place->url, .name = dr_or_empty(place->table)};
+    s->rc = place->action == DR_SUBJECT_KEEP ? DR_OK : dr_retired_check(&r, &s->err);
+    for (size_t i = 0; r.by != 0 && i < s->site_count; i++) {
+        const struct dr_subject_place *other = s->site[i]->place;
+        if (other->kind == place->kind &&
+            (dr_is_same_text(other->table, r.live) || dr_is_same_text(other->table, r.other))) {
+            s->rc = DR_OK;
+            e->retired = e->retired != NULL ? e->retired : json_object();
+            subject_put(s, e->retired, r.name, json_true());
+        }
+    }
+}
+
 static void prepare(struct preparer *p, bool has_holds)
 {
     struct subject_erasure *e = p->erasure;
@@ -537,6 +557,9 @@ static void prepare(struct preparer *p, bool has_holds)
                                 &p->archives);
     }
     subject_tables_close(s);
+    for (size_t i = 0; subject_ok(s) && has_queue && i < s->site_count; i++) {
+        check_live(p, s->site[i]->place);
+    }
     if (subject_ok(s) && has_queue) {
         subject_points_search_copies(s, p->context->queue);
     }

@@ -29,6 +29,7 @@ enum {
     STAGE_CLOSE_RECORD,
     STAGE_FORGET,
 };
+const uint32_t table_plan_swap_stage = STAGE_SWAP;
 
 struct course {
     struct table_plan_planner *p;

@@ -78,7 +78,11 @@ enum { TABLE_TRANSFER_STAGES = 4 };
 void table_plan_transfer(struct table_plan_planner *p, uint32_t stage, json_t *from, json_t *to,
                          const uint64_t *rows);
 
+/* --- retired.c --- */
+enum dr_code table_find_live(struct dr_retired *r, struct dr_err *err);
+
 /* --- distribute.c --- */
+extern const uint32_t table_plan_swap_stage;
 enum dr_code table_plan_distribute(struct table_plan_planner *p, struct dr_err *err);
 enum dr_code table_plan_undistribute(struct table_plan_planner *p, struct dr_err *err);
 

@@ -561,6 +561,7 @@ static const struct dr_kind distribute = {
     .summary = "Shard an existing table while it is in use",
     .form = &dr_table_distribute_form,
     .parse = parse_distribute,
+    .find_live = table_find_live, /* for all these kinds */
     TABLE_KIND,
 };
 

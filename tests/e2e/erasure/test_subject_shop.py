@@ -18,7 +18,7 @@ from redis_site import wait_until
 from s3_client import send
 from secrecy import spellings, unpacked
 from shop import MAP, Shop, email, mark, why_missing
-from harness import DROVER, INPUT, IS_LONG, KILLED, REFUSED, choose, run_each, skip_suite_if
+from harness import BLOCKED, DROVER, INPUT, IS_LONG, KILLED, REFUSED, choose, run_each, skip_suite_if
 
 PAUSED = 8
 cases = []
@@ -388,6 +388,25 @@ def the_other_copy_of_a_reshard_is_not_certified(shop):
     shop.run("stop", "1", "--yes")
     shop.qdrant.call("DELETE", "/collections/live_2")
     assert shop.json("subject", "erase", "id=4", "--yes")["verdict"]["verified"]
+
+
+@case
+def a_retired_collection_is_erased_only_beside_the_live_one(shop):
+    shop.qdrant.call("POST", "/collections/aliases",
+                     {"actions": [{"create_alias": {"alias_name": "used", "collection_name": "embeddings"}}]})
+    old, live = (f"  {name}: {{store: search, find: {{user_id: id}}}}\n" for name in ("embeddings", "used"))
+    write_map(shop, old)
+    shop.run("subject", "erase", "id=14", "--yes", code=KILLED, fault="child.planned=kill")
+    shop.run("qdrant", "reshard", "--url", shop.qdrant.url, "--collection", "used", "--shard-number", "5", "--yes",
+             "--writes-stopped", code=KILLED, fault="reshard.moved=kill")
+    shop.run("run", "1", code=BLOCKED)
+    shop.run("subject", "erase", "id=4", "--yes", code=REFUSED)
+    assert "used_2" in shop.messages
+    before = len(shop.qdrant.points("used_2"))
+    write_map(shop, old + live)
+    assert shop.json("subject", "erase", "id=4", "--yes")["verdict"]["verified"]
+    assert len(shop.qdrant.points("embeddings")) == len(shop.qdrant.points("used_2")) == before - 3
+    shop.qdrant.call("DELETE", "/collections/used_2")
 
 
 @case

@@ -389,6 +389,33 @@ def the_rollback_of_a_purge_says_that_the_collection_is_being_replaced(s):
 
 
 @case
+def the_retired_collection_is_refused_until_the_rollback(s):
+    def purge(id, *more, name=s.name, url=s.server.url):
+        return ("qdrant", "purge", "--url", url, "--collection", name, "--filter",
+                json.dumps({"must": [{"has_id": [id]}]}), "--yes", *more)
+    s.prepare(points=[point(id) for id in range(1, 7)])
+    s.reshard("--shard-number", "1", code=PAUSED)
+    s.drover(*purge(1))
+    s.drover(*purge(2), code=KILLED, DROVER_FAULT="erase.before=kill")
+    s.resume(code=KILLED, DROVER_FAULT="reshard.moved=kill")
+    policy = {"store": s.server.url, "collection": s.name, "filter": {"must": [{"has_id": [3]}]}, "schedule": "@daily"}
+    pathlib.Path(s.data, "policies.yaml").write_text(json.dumps({"policies": {"old": policy}}))
+    for words in (purge(3), purge(3, "--dry-run"), purge(3, url=s.server.url.replace("127.0.0.1", "localhost")),
+                  ("policy", "run", "old", "--yes"), ("rollback", "2", "--yes"), ("rollback", "2", "--dry-run"),
+                  ("restore", "2", "--key", "1", "--yes"), s.words("--shard-number", "3", *AT_ONCE, name=s.name)):
+        assert s.live in s.drover(*words, code=REFUSED).stderr, words
+    assert s.live in s.drover("run", "3", "--yes", code=BLOCKED).stderr
+    s.drover("rollback", "2", "--yes", "--rename-table", f"{s.name}={s.live}")
+    s.drover(*purge(4, name=s.live))
+    assert sorted(contents(s.points())) == [2, 3, 4, 5, 6]
+    s.roll_back()
+    s.drover(*purge(3))
+    assert sorted(contents(s.points())) == [1, 2, 5, 6]
+    s.reshard("--shard-number", "1", *AT_ONCE)
+    assert s.live in s.drover(*purge(5), code=NOT_FOUND).stderr
+
+
+@case
 def a_rollback_before_the_switch_leaves_no_trace(s):
     before = s.prepare()
     s.reshard(code=PAUSED)

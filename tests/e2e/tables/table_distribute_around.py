@@ -14,7 +14,7 @@ from table_distribute_site import PATIENT
 from table_steps import YES, kill_at
 from shard_nodes import Server
 from sql_wire import SqlError
-from harness import REFUSED, ask, ask_json, must
+from harness import BLOCKED, NOT_FOUND, REFUSED, ask, ask_json, must
 
 ITEMS = ("CREATE TABLE items (id INT PRIMARY KEY, v INT)", "INSERT INTO items VALUES (1, 1), (2, 2), (3, 3)")
 RESHARD = ("table", "reshard", "items", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
@@ -280,6 +280,33 @@ def one_attempt_explains_everything_to_accept(site):
         daemon.stop()
 
 
+def retired_tables_are_refused_with_the_live_name(site):
+    def purge(database, table, *more, **wanted):
+        url = site.url(database).replace("127.0.0.1", "localhost")
+        site.drover.must("sql", "purge", "--url", url, "--table", table, "--where", "id = 1", *YES, *more, **wanted)
+    refused = {"wanted": REFUSED, "says": "retired* items"}
+    site.ask(*ITEMS)
+    op = kill_at(site, "fleet.plain.swap.done", *site.distribute("items", shards=1, nodes=("n1",)))
+    for more in ((), ("--dry-run",), ("--with-children",)):
+        purge("shop", "items_dr_plain", *more, **refused)
+    purge("shop", ("public" if site.kind == "postgres" else "shop") + ".items_dr_plain", **refused)
+    site.drover.must("run", op, *YES)
+    early = kill_at(site, "erase.before", "sql", "purge", "--url", site.url("n1"), "--table", "items_s0",
+                    "--where", "id = 2", *YES)
+    op = kill_at(site, "fleet.plain.swap.done", *site.undistribute("items", "1h"))
+    purge("shop", "items_dr_front", **refused)
+    purge("n1", "items_s0", **refused)
+    purge("n1", "drover_held_items_s0", **refused)
+    site.drover.must("run", early, *YES, wanted=BLOCKED, says=refused["says"])
+    must(len(site.ask("SELECT id FROM items_s0", database="n1")) == 3, "the retired shard was purged")
+    if site.kind == "postgres":
+        site.ask(*(one.replace("items", "items_s0") for one in ITEMS), database="n2")
+        purge("n2", "items_s0")
+    site.drover.must("rollback", op, *YES)
+    purge("n1", "items_s0")
+    purge("shop", "items_dr_plain", wanted=NOT_FOUND, says=refused["says"])
+
+
 def a_switch_gets_more_time(site):
     site.ask(*ITEMS)
     op = kill_at(site, "fleet.plain.swap", *site.distribute("items"))
@@ -340,6 +367,6 @@ def replication_is_not_broken(site):
 
 SHORT = (the_dump_is_the_same_afterwards, default_privileges_open_nothing, policies_check_new_rows,
          a_disabled_rule_comes_back_disabled, later_indexes_lose_no_rows, a_job_over_http_gets_the_warnings,
-         one_attempt_explains_everything_to_accept)
+         one_attempt_explains_everything_to_accept, retired_tables_are_refused_with_the_live_name)
 LONG = (every_role_can_use_the_front, a_rollback_keeps_or_lists_what_was_added, a_switch_gets_more_time,
         replication_is_not_broken)

@@ -283,6 +283,7 @@ def a_table_without_a_front_is_gathered(site):
     job = (*site.undistribute("users"), "--url", site.url("shop"))
     op = kill_at(site, "fleet.plain.swap.done", *job)
     must(fails(lambda: site.ask("DELETE FROM users_s0", database="n2")), "the shard still takes writes")
+    site.drover.must("sql", "purge", "--table", "users", "--where", "id = 9", *YES, wanted=REFUSED, says="--url")
     site.ask("INSERT INTO users (v) VALUES (2)")
     site.drover.must(*rollback(op))
     site.ask("UPDATE users_s0 SET v = v", database="n1")

@@ -70,4 +70,5 @@ const struct dr_kind dr_qdrant_reshard_kind = {
     .survey = reshard_survey,
     .resolve = reshard_resolve,
     .plan = reshard_plan,
+    .find_live = reshard_find_live,
 };

@@ -33,6 +33,7 @@ struct reshard_job {
 
 extern const struct dr_runner reshard_runner;
 enum dr_code reshard_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
+enum dr_code reshard_find_live(struct dr_retired *r, struct dr_err *err);
 enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err);
 enum dr_code reshard_resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err);
