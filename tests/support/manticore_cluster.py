@@ -314,7 +314,7 @@ class Clusters:
                         raise SqlError("table '%s' is already part of cluster '%s'" % (table, name))
                 for table, content in body["tables"].items():
                     if body["from"] != node.id:
-                        node.put_table(table, dict(content, rows=dict(content["rows"])))
+                        node.receive_table(table, content)
                     c["tables"].append(table)
             elif kind == "drop":
                 for table in body["tables"]:
@@ -576,7 +576,11 @@ class Clusters:
                 if other not in (None, m["name"]):
                     raise SqlError("table '%s' is already part of cluster '%s'" % (table, other))
             for table, content in m["tables"].items():
-                self.node.put_table(table, content)
+                if table in c["tables"]:  # a member that returns gets only the writes that it missed
+                    own = {key: value for key, value in self.node.tables[table].items() if key == "ram_file"}
+                    self.node.put_table(table, content | own)
+                else:
+                    self.node.receive_table(table, content)
             c["tables"], c["nodes_set"] = list(m["tables"]), m["nodes_set"]
             c["seqno"], c["uuid"] = m["seqno"], m["uuid"]
             self.set_view(c, m["view"])

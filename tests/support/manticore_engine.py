@@ -60,6 +60,14 @@ def new_table(columns, options):
     return {"type": "rt", "columns": columns, "options": options, "rows": {}}
 
 
+def write_rows(table, put, cut):
+    """A table's "repeated" are rows whose id it has already. A write to that id ends them."""
+    table["rows"].update(put)
+    for key in cut:
+        table["rows"].pop(key, None)
+    table["repeated"] = [row for row in table.get("repeated", []) if row["id"] not in put and row["id"] not in cut]
+
+
 def typed(kind, value, name):
     if kind in ("string", "text", "json"):
         return str(value)
@@ -86,7 +94,7 @@ class Node:
         self.backlog = None  # a list while replicated writes are acknowledged but not applied
         self.may_commit = threading.Event()  # while clear, writes to tables outside clusters are slow
         self.may_commit.set()
-        self.updates = 0
+        self.updates, self.started = 0, time.monotonic()
         self.is_catching_up = False  # a real node answers, primary and joining, for a while after its start
         self.rows_looked_up = 0  # by conditions on the id, before any LIMIT
         self.disk = Disk(data_dir, is_synced)
@@ -116,10 +124,7 @@ class Node:
         elif kind == "gone":
             self.tables.pop(change["name"], None)
         elif kind == "rows":
-            rows = self.tables[change["name"]]["rows"]
-            rows.update({int(k): v for k, v in change["put"].items()})
-            for key in change["cut"]:
-                rows.pop(key, None)
+            write_rows(self.tables[change["name"]], {int(k): v for k, v in change["put"].items()}, change["cut"])
         else:
             self.clusters.load(change["clusters"])
 
@@ -134,11 +139,18 @@ class Node:
             self.tables[name] = table
             self.note({"c": "table", "name": name, "table": table})
 
+    def receive_table(self, name, sent):
+        """If the sender has no file of a RAM chunk, the receiver loads its own old one beside the files that come."""
+        table, old = copy.deepcopy(sent), self.tables.get(name, {}).get("ram_file")
+        table["rows"] = {int(k): v for k, v in table["rows"].items()}
+        if old and "ram_file" not in table:
+            table["ram_file"] = old
+            table["repeated"] = table.get("repeated", []) + [row for row in old if row["id"] in table["rows"]]
+            table["rows"] = {row["id"]: row for row in old} | table["rows"]
+        self.put_table(name, table)
+
     def change_rows(self, name, put, cut):
-        rows = self.tables[name]["rows"]
-        rows.update(put)
-        for key in cut:
-            rows.pop(key, None)
+        write_rows(self.tables[name], put, cut)
         self.note({"c": "rows", "name": name, "put": put, "cut": cut})
 
     # --- statements -------------------------------------------------------------------------------
@@ -181,6 +193,16 @@ class Node:
         with self.lock:
             table = self.find(s["table"])
             table["missed"] = min((key for key in table["rows"] if key < 0), default=None)
+            table.pop("ram_file", None)
+            self.put_table(s["table"], table)
+        return Result()
+
+    def do_save_ram(self, s):
+        """An orderly stop does this too. All rows count as being in the RAM chunk."""
+        with self.lock:
+            table = self.find(s["table"])
+            table["ram_file"] = copy.deepcopy(list(table["rows"].values()))
+            self.put_table(s["table"], table)
         return Result()
 
     def do_files(self, s):
@@ -205,6 +227,7 @@ class Node:
                 del table["columns"][names.index(s["drop"])]
             else:
                 table["options"] = [o for o in table["options"] if o[0] != s["set"][0]] + [s["set"]]
+                table.pop("ram_file", None)
             self.put_table(s["table"], table)
         return Result()
 
@@ -323,8 +346,8 @@ class Node:
             ["searchd.data_dir", self.data_dir]] + (replication if self.replication_ports else []))
 
     def do_show_status(self, s):
-        rows = [["uptime", "1"], ["version", self.version], ["connections", str(len(self.sessions))],
-                ["command_update", str(self.updates)]]
+        rows = [["uptime", str(int(time.monotonic() - self.started))], ["version", self.version],
+                ["connections", str(len(self.sessions))], ["command_update", str(self.updates)]]
         rows += self.clusters.counters()
         return Result(["Counter", "Value"], [r for r in rows if like_match(s["like"], r[0])])
 
@@ -520,7 +543,8 @@ class Node:
         with self.lock:
             table = self.find(name)
             if table["type"] == "rt":
-                return [dict(row) for row in table["rows"].values() if row_matches(row, where)]
+                rows = [*table["rows"].values(), *table.get("repeated", [])]
+                return [dict(row) for row in rows if row_matches(row, where)]
         parts = [self.rows_of(target, where) for target in self.targets(table)]
         if None in parts:
             raise SqlError("table %s: remote query error" % name)
@@ -571,7 +595,7 @@ def aggregate(item, rows):
     values = [row[column] for row in rows if column in row]
     if not values:
         return 0
-    return {"sum": sum, "min": min, "max": max}[name](values)
+    return {"sum": lambda all_: (sum(all_) + 2**63) % 2**64 - 2**63, "min": min, "max": max}[name](values)
 
 
 def select_rows(s, columns, rows):

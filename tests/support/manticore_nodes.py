@@ -7,6 +7,7 @@ import pathlib
 import random
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import threading
@@ -59,10 +60,26 @@ class Node:
         except TROUBLE:
             return False
 
-    def die(self):
+    def die(self, how=signal.SIGKILL):
         with self.lock:
-            self.process.kill()
+            self.process.send_signal(how)
             self.process.wait()
+
+    def stop(self):
+        self.die(signal.SIGTERM)
+
+    def start_without(self, peers):
+        """Starts while its peers do not answer, so that it fails to rejoin."""
+        for peer in peers:
+            peer.process.send_signal(signal.SIGSTOP)
+        try:
+            self.start()
+        finally:
+            for peer in peers:
+                peer.process.send_signal(signal.SIGCONT)
+
+    def uptime(self):
+        return int(self.ask("SHOW STATUS LIKE 'uptime'").rows[0][1])
 
     def is_dead(self):
         return self.process.poll() is not None
@@ -131,7 +148,7 @@ class Node:
                     raise SqlError(f"{self.name}: {table} is answered in part")
                 for key, value in result.rows:
                     last = int(key)
-                    out[last] = value
+                    out[last] = f"{out[last]} and again {value}" if last in out else value
                 if len(result.rows) < PAGE:
                     return out
         finally:

@@ -352,6 +352,8 @@ def parse(sql):
     t = Tokens(sql)
     if t.accept("FLUSH", "RAMCHUNK"):
         return {"do": "flush", "table": t.table()[1]}
+    if t.accept("FLUSH", "RTINDEX"):
+        return {"do": "save_ram", "table": t.table()[1]}
     for words, verb in ((("CREATE", "CLUSTER"), "create_cluster"), (("JOIN", "CLUSTER"), "join_cluster"),
                         (("ALTER", "CLUSTER"), "alter_cluster"), (("EXIT", "CLUSTER"), "exit_cluster"),
                         (("DELETE", "CLUSTER"), "delete_cluster"), (("SET", "CLUSTER"), "set_cluster")):

@@ -242,6 +242,8 @@ def main():
         if asked.watch and not os.path.exists("/proc/%d" % asked.watch):
             break
     node.clusters.stop()
+    for table in list(node.tables):
+        node.do_save_ram({"table": table})
     os._exit(0)
 
 

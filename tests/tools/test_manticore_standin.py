@@ -526,6 +526,23 @@ class Limits(Case):
             n.q("DELETE CLUSTER c")
         self.fails(n, "CREATE CLUSTER c", "ports")
 
+    def test_transfer_keeps_an_old_ram_chunk_unless_the_copy_is_dropped(self):
+        a, b = self.nodes(2)
+        self.pair([a, b])
+        self.shard(a)
+        a.q("INSERT INTO system.t_s0 (id) VALUES (1), (2)")
+        a.q("FLUSH RTINDEX system.t_s0")
+        a.q("ALTER CLUSTER c ADD system.t_s0")
+        for is_dropped, ids in ((False, "122"), (True, "2")):
+            a.q("ALTER CLUSTER c DROP system.t_s0")
+            self.until(lambda: not b.status("c", "indexes"), "detached")
+            a.q("DELETE FROM system.t_s0 WHERE id = 1")
+            a.q("FLUSH RAMCHUNK system.t_s0")
+            if is_dropped:
+                b.q("DROP TABLE system.t_s0")
+            a.q("ALTER CLUSTER c ADD system.t_s0")
+            self.assertEqual(b.rows("SELECT id FROM system.t_s0 ORDER BY id ASC"), [[key] for key in ids])
+
     def abandon(self, machine, sql):
         """Leaves the statement running without a client until the hooks are cleared."""
         ask_peer(machine.binary, {"op": "hook", "text": "hold:1:CLUSTER c"})
