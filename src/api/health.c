@@ -5,6 +5,7 @@
 
 #include "api/api_private.h"
 #include "base/mem.h"
+#include "base/words.h"
 #include "care/health.h"
 #include "engine/address/address.h"
 #include "engine/operation/show.h"
@@ -51,8 +52,8 @@ enum dr_code dr_api_recover(struct dr_call *c, struct dr_err *err)
 {
     DR_AUTO(health_report) struct dr_health_report r = {0};
     DR_TRY(look(c, &r, err));
-    return dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who, &c->reply,
-                             err);
+    return dr_health_recover(c->api->serve->queue, c->api->serve->context, &r, c->who,
+                             dr_or_empty(dr_call_query(c, "keep")), &c->reply, err);
 }
 
 enum dr_code dr_api_alerts(struct dr_call *c, struct dr_err *err)

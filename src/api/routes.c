@@ -13,6 +13,7 @@ static const char *const page_query[] = {"before", "limit", NULL};
 static const char *const step_query[] = {"after", "limit", "status", NULL};
 static const char *const event_query[] = {"operation", "search", "offset", NULL};
 static const char *const all_query[] = {"all", NULL};
+static const char *const keep_query[] = {"keep", NULL};
 static const char *const format_query[] = {"format", NULL};
 static const char *const run_query[] = {"policy", "before", "limit", NULL};
 static const char *const day_query[] = {"policy", "days", "utc_offset", NULL};
@@ -113,7 +114,7 @@ static const struct dr_route routes[] = {
     OURS("GET", "/rollbacks", "listRollbacks", DR_ROLE_READ, page_query, BODY_NONE,
          dr_api_rollbacks),
     OURS("GET", "/health", "getHealth", DR_ROLE_READ, no_query, BODY_NONE, dr_api_health),
-    OURS("POST", "/health/recover", "recover", DR_ROLE_OPERATE, no_query, BODY_NONE,
+    OURS("POST", "/health/recover", "recover", DR_ROLE_OPERATE, keep_query, BODY_NONE,
          dr_api_recover),
     OURS("POST", "/cleanup", "cleanUp", DR_ROLE_OPERATE, no_query, BODY_MUST, dr_api_cleanup),
     OURS("GET", "/alerts", "getAlerts", DR_ROLE_READ, no_query, BODY_NONE, dr_api_alerts),

@@ -77,10 +77,11 @@ void dr_health_print(const struct dr_health_report *r, struct dr_str *out);
  * errors (at most three times), failed rollbacks and failed cleanups, and removes recorded orphans.
  * Never touches a paused or planned operation. Returns {"timestamp", "actions_taken": [...],
  * "recovered": [...], "failed": [{"what","error"}], "needs_a_person": [...]} and writes to the
- * audit. The caller must own the data folder. */
+ * audit. The caller must own the data folder. `keep` decides between Manticore's copies where
+ * nothing else does: node names in order of preference with commas, "all" to merge, or "". */
 DR_MUST enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
                                        const struct dr_health_report *r, const char *by,
-                                       json_t **out, struct dr_err *err);
+                                       const char *keep, json_t **out, struct dr_err *err);
 
 /* --- cleanup -----------------------------------------------------------------------------------
  */

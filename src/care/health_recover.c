@@ -16,7 +16,7 @@ enum { RETRIES_MAX = 3, STEPS_MAX = 256 };
 struct recovery {
     struct dr_queue *queue;
     const struct dr_context *context;
-    const char *by;
+    const char *by, *keep;
     json_t *actions, *recovered, *failed, *person;
 };
 
@@ -170,7 +170,7 @@ static enum dr_code revive(struct recovery *v, const struct dr_finding *f, struc
 {
     size_t first = json_array_size(v->recovered);
     size_t failures = json_array_size(v->failed);
-    DR_TRY(dr_table_repair_clusters(v->context, v->recovered, v->failed, err));
+    DR_TRY(dr_table_repair_clusters(v->context, v->keep, v->recovered, v->failed, err));
     for (size_t i = first; i < json_array_size(v->recovered); i++) {
         DR_TRY(act(v, json_string_value(json_array_get(v->recovered, i)), err));
     }
@@ -267,15 +267,16 @@ static void dr_auto_recovery(struct recovery *v)
 }
 
 enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *context,
-                               const struct dr_health_report *r, const char *by, json_t **out,
-                               struct dr_err *err)
+                               const struct dr_health_report *r, const char *by, const char *keep,
+                               json_t **out, struct dr_err *err)
 {
     char at[32];
-    char what[96];
+    char what[256];
     DR_AUTO(recovery)
     struct recovery v = {.queue = q,
                          .context = context,
                          .by = by,
+                         .keep = keep,
                          .actions = json_array(),
                          .recovered = json_array(),
                          .failed = json_array(),
@@ -284,8 +285,9 @@ enum dr_code dr_health_recover(struct dr_queue *q, const struct dr_context *cont
     DR_TRY(dr_queue_own(q, err));
     DR_TRY(answer_all(&v, r, err));
     if (json_array_size(v.recovered) > 0) {
-        (void)snprintf(what, sizeof what, "recovery: %zu recovered, %zu failed",
-                       json_array_size(v.recovered), json_array_size(v.failed));
+        (void)snprintf(what, sizeof what, "recovery: %zu recovered, %zu failed%s%.150s",
+                       json_array_size(v.recovered), json_array_size(v.failed),
+                       keep[0] == '\0' ? "" : ", keeping ", keep);
         DR_TRY(dr_queue_audit(q, 0, by, what, err));
     }
     *out = json_pack("{s:s, s:O, s:O, s:O, s:O}", "timestamp",

@@ -322,7 +322,8 @@ static void recover(struct dr_scheduler *t, const struct dr_health_report *r)
 {
     struct dr_err err = {0};
     DR_AUTO(json) json_t *did = NULL;
-    if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, &did, &err) != DR_OK) {
+    if (dr_health_recover(t->config.queue, t->config.context, r, by_drover, "", &did, &err) !=
+        DR_OK) {
         dr_log_err(t->config.log, DR_LOG_WARN, "recovery failed", &err);
         return;
     }

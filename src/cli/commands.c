@@ -214,6 +214,9 @@ static const struct dr_option migrate_options[] = {
 };
 static const struct dr_option health_options[] = {
     {"recover", NULL, "repair what can be repaired automatically", .type = DR_OPT_FLAG},
+    {"keep", "NODE,...|all",
+     "if the recovery asks: whose Manticore copies to keep, best first; all merges them",
+     .type = DR_OPT_TEXT},
     {0},
 };
 static const struct dr_option alert_options[] = {

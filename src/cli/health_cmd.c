@@ -32,7 +32,8 @@ static enum dr_code recover(struct dr_cli *c, const struct dr_health_report *r, 
     json_t *one;
     DR_TRY(dr_cli_own(c, err));
     DR_TRY(dr_cli_open_catalog(c, false, err));
-    DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, &done, err));
+    DR_TRY(dr_health_recover(c->queue, &c->context, r, c->who, dr_args_text(c->args, "keep", ""),
+                             &done, err));
     if (c->is_json) {
         return dr_cli_put_json(json_incref(done), err);
     }
@@ -80,6 +81,9 @@ enum dr_code dr_cli_health(struct dr_cli *c, int *exit_out, struct dr_err *err)
     struct dr_health_rules rules;
     DR_AUTO(health_report) struct dr_health_report report = {0};
     bool recovers = dr_args_has(c->args, "recover");
+    if (!recovers && dr_args_has(c->args, "keep")) {
+        return dr_fail(err, DR_USAGE, "--keep needs --recover");
+    }
     dr_health_rules_default(&rules);
     rules.is_scheduled = recovers;
     DR_TRY(dr_cli_queue(c, true, err));

@@ -44,6 +44,7 @@ static const struct {
     [DR_MC_SET_ASIDE] = {"set-aside", TABLE | NODE | ASIDE, ""},
     [DR_MC_NOTE] = {"note", TABLE | NOTE, ""},
     [DR_MC_WAIT_APPLIED] = {"wait-applied", NODE, ""},
+    [DR_MC_COMPARE_COUNTS] = {"compare-counts", TABLE | NODE, ""},
 };
 enum { VERB_COUNT = sizeof verbs / sizeof verbs[0] };
 

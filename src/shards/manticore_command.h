@@ -38,6 +38,7 @@ enum dr_manticore_verb {
     DR_MC_SET_ASIDE,
     DR_MC_NOTE,
     DR_MC_WAIT_APPLIED,
+    DR_MC_COMPARE_COUNTS,
 };
 
 /* Fields that a verb does not use are NULL or 0. */

@@ -186,7 +186,7 @@ static DR_UNUSED json_t *recover(struct rig *r, const struct dr_context *world)
 {
     json_t *out = NULL;
     struct dr_health_report report = look(r, world);
-    OK(r, dr_health_recover(r->q, world, &report, "ann@host", &out, &r->err));
+    OK(r, dr_health_recover(r->q, world, &report, "ann@host", "", &out, &r->err));
     dr_health_report_fini(&report);
     return out;
 }

@@ -298,6 +298,7 @@ static enum dr_code run_one(struct manticore_store *s, const struct dr_manticore
     case DR_MC_WAIT_APPLIED:
         return manticore_wait_applied(s, c, a, err);
     case DR_MC_SAME_COUNT:
+    case DR_MC_COMPARE_COUNTS:
         return manticore_same_count(s, c, a, err);
     case DR_MC_DROP_SHARD:
         return manticore_drop_shard(s, c, a, err);

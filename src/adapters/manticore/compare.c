@@ -17,8 +17,10 @@ enum {
     SETTLE_MS = 1500, /* a node shows a write shortly before it counts it as committed */
     WAIT_MS = 4000,   /* rows that change all the time are waited for so long */
     STEP_MS = 20,
+    COUNT_TRIES_MIN = 20,
     DOUBTS_MAX = 20000, /* these are settled before more rows are read */
     SQL_BYTES = 512,
+    REPEATS_MAX = 4,        /* of one id in a copy that a transfer has damaged */
     PAGES = 16,             /* the node scans its RAM chunk for each page, so pages are large */
     PAGE_ROWS_MAX = 250000, /* the node holds a page in memory */
     GROWTH_MAX = 16,        /* of a range of ids, from one page to the next */
@@ -72,8 +74,8 @@ enum dr_code manticore_ask_row(struct manticore_store *s, const char *table, int
                                manticore_row_fn row, void *arg, struct dr_err *err)
 {
     char sql[SQL_BYTES];
-    (void)snprintf(sql, sizeof sql, "SELECT * FROM %s WHERE id = %" PRId64 " LIMIT 1%s", table, id,
-                   hint_for(id));
+    (void)snprintf(sql, sizeof sql, "SELECT * FROM %s WHERE id = %" PRId64 " LIMIT %d%s", table, id,
+                   REPEATS_MAX, hint_for(id));
     return manticore_ask(s, sql, row, arg, err);
 }
 
@@ -189,10 +191,13 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
 static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *hash,
                              struct dr_err *err)
 {
-    struct row row = {0};
-    struct page page = {.row = &row, .room = 1};
+    struct row row[REPEATS_MAX];
+    struct page page = {.row = row, .room = REPEATS_MAX};
     enum dr_code rc = manticore_ask_row(c->store[side], c->table, id, note_row, &page, err);
-    *hash = row.hash;
+    *hash = 0;
+    for (uint32_t i = 0; i < page.count; i++) {
+        *hash += row[i].hash;
+    }
     return rc;
 }
 
@@ -219,7 +224,7 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
                        c->table, d->id,
                        d->theirs == 0 ? "missing on the second"
                        : d->ours == 0 ? "missing on the first"
-                                      : "with other contents",
+                                      : "different or repeated",
                        c->rows[0], c->store[0]->shown, c->rows[1], c->store[1]->shown);
     }
     return DR_OK;
@@ -324,7 +329,32 @@ enum dr_code manticore_each_difference(struct manticore_store *s, struct mantico
     return find_differences(&work, err);
 }
 
-static enum dr_code compare_counts(struct compare *work, struct dr_err *err)
+/* While rows are written, the other node's count soon lies between two counts of this one. */
+static enum dr_code compare_counts(struct compare *c, struct dr_err *err)
+{
+    const dr_mono_ms end = dr_mono_now() + SETTLE_MS;
+    DR_TRY(manticore_count_rows(c->store[0], c->table, &c->rows[0], err));
+    for (int tries = 0; tries < COUNT_TRIES_MIN || c->applied_until < end; tries++) {
+        const uint64_t before = c->rows[0];
+        DR_TRY(tries == 0 ? DR_OK : await_replication(c, err));
+        DR_TRY(manticore_count_rows(c->store[1], c->table, &c->rows[1], err));
+        if (c->rows[1] == before) {
+            return DR_OK;
+        }
+        DR_TRY(await_replication(c, err));
+        DR_TRY(manticore_count_rows(c->store[0], c->table, &c->rows[0], err));
+        if (c->rows[1] > before ? c->rows[1] <= c->rows[0] : c->rows[1] >= c->rows[0]) {
+            return DR_OK;
+        }
+        (void)dr_wait_ms(STEP_MS, NULL, NULL);
+    }
+    return dr_fail(err, DR_CONFLICT,
+                   "copies of %s differ: %" PRIu64 " rows on %s, %" PRIu64
+                   " rows on %s; run drover health --recover",
+                   c->table, c->rows[0], c->store[0]->shown, c->rows[1], c->store[1]->shown);
+}
+
+static enum dr_code compare_rows(struct compare *work, struct dr_err *err)
 {
     DR_TRY(find_differences(work, err));
     return settle_doubts(work, err);
@@ -340,7 +370,8 @@ enum dr_code manticore_same_count(struct manticore_store *s, const struct dr_man
                            .differs = add_doubt,
                            .arg = &work};
     DR_TRY(manticore_open_other(s, c->node, &work.store[1], err));
-    enum dr_code rc = compare_counts(&work, err);
+    enum dr_code rc =
+        c->verb == DR_MC_COMPARE_COUNTS ? compare_counts(&work, err) : compare_rows(&work, err);
     manticore_close(work.store[1]);
     return rc;
 }

@@ -62,8 +62,8 @@ static enum dr_code add_type(void *arg, const char *const *cell, const char *con
     if (count > 2 && cell[1] != NULL && strcmp(cell[1], "text") == 0 &&
         (cell[2] == NULL || strstr(cell[2], "stored") == NULL)) {
         return dr_fail(err, DR_CONFLICT,
-                       "the copies of %s on %s and %s differ and cannot be merged, because a field "
-                       "is not stored; index the %s",
+                       "the copies of %s on %s and %s differ, and rows cannot be saved because a "
+                       "field is not stored; index the %s",
                        m->command->table, m->ours->shown, m->theirs->shown,
                        m->command->is_only_settled ? "documents again, and retry"
                                                    : "missing documents again, drop the second "
@@ -97,6 +97,7 @@ static enum dr_code format_row(void *arg, const char *const *cell, const char *c
         return dr_fail(err, DR_UNSUPPORTED, "a row of %s does not begin with its id",
                        m->command->table);
     }
+    dr_str_clear(&m->row); /* a damaged copy has the id twice */
     dr_str_add(&m->row, "(id");
     for (uint32_t i = 1; i < count; i++) {
         dr_str_addf(&m->row, ", `%s`", name[i]);

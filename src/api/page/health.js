@@ -2,7 +2,7 @@
 // Health findings, each with the action that ends it.
 import {askForName, retryButton} from './actions.js';
 import {get, may, poll, post} from './api.js';
-import {button, card, dialog, facts, folded, h, table} from './dom.js';
+import {button, card, dialog, facts, field, folded, h, table} from './dom.js';
 import {badge, count, duration, title, when} from './format.js';
 import {operationLink, policyLink, storeName} from './names.js';
 
@@ -39,11 +39,13 @@ function findingCard(finding, level, refresh) {
     finding.details.length > 0 && detailTable(finding, refresh));
 }
 
-function recover(refresh) {
+function recover(report, refresh) {
   const text = 'This frees the steps of dead workers, tries failed steps again and removes leftovers. ' +
     'Paused, stopped and planned operations are not touched.';
-  dialog('Recover?', h('p', text), 'Recover', async () => {
-    dialog('Result of the recovery', show(await post('health/recover')));
+  const keep = h('input', {placeholder: 'node names with commas, or all'});
+  const choice = report.issues.some(({type}) => type === 'non_primary_clusters') && field('Copies to keep, if a recovery has asked', keep);
+  dialog('Recover?', [h('p', text), choice], 'Recover', async () => {
+    dialog('Result of the recovery', show(await post(`health/recover${keep.value && `?keep=${encodeURIComponent(keep.value)}`}`)));
     refresh();
   });
 }
@@ -74,7 +76,7 @@ export function healthView({signal}) {
         h('div', h('h1', 'Health ', badge(report.overall_status)), h('small', `Checked ${when(report.timestamp)}`)),
         h('div.buttons',
           button('Check now', refresh),
-          may('operate') && button('Recover', () => recover(refresh)),
+          may('operate') && button('Recover', () => recover(report, refresh)),
           may('admin') && button('Clean up', () => cleanUp(refresh)))),
       report.issues.map(finding => findingCard(finding, 'issue', refresh)),
       report.warnings.map(finding => findingCard(finding, 'warning', refresh)),

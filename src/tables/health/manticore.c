@@ -19,8 +19,8 @@ static void keep_manticore(json_t *tables)
     }
 }
 
-static enum dr_code recover(const struct dr_catalog_port *port, bool repairs, json_t *done,
-                            json_t *failed, struct dr_err *err)
+static enum dr_code recover(const struct dr_catalog_port *port, bool repairs, const char *keep,
+                            json_t *done, json_t *failed, struct dr_err *err)
 {
     DR_AUTO(json) json_t *tables = NULL;
     DR_AUTO(json) json_t *nodes = NULL;
@@ -31,17 +31,17 @@ static enum dr_code recover(const struct dr_catalog_port *port, bool repairs, js
     dr_copies_revive(port, tables, nodes, done, failed);
     dr_copies_fence(port, tables, nodes, repairs ? done : NULL, failed);
     if (repairs) {
-        DR_TRY(dr_copies_repair(port, nodes, done, failed, err));
+        DR_TRY(dr_copies_repair(port, nodes, keep, done, failed, err));
     }
     return DR_OK;
 }
 
-enum dr_code dr_table_repair_clusters(const struct dr_context *context, json_t *revived,
-                                      json_t *failed, struct dr_err *err)
+enum dr_code dr_table_repair_clusters(const struct dr_context *context, const char *keep,
+                                      json_t *revived, json_t *failed, struct dr_err *err)
 {
     struct dr_err why = {0};
     if (context == NULL || context->catalog == NULL ||
-        recover(context->catalog, true, revived, failed, &why) == DR_OK) {
+        recover(context->catalog, true, keep, revived, failed, &why) == DR_OK) {
         return DR_OK;
     }
     json_t *failure = json_pack("{s:s,s:s}", "what", "Manticore's clusters", "error", why.msg);
@@ -59,7 +59,7 @@ size_t dr_table_watch_clusters(const struct dr_context *context)
         dr_port_read_files(port->data_dir, &tables, &ignored) == DR_OK) {
         keep_manticore(tables);
         if (json_array_size(tables) > 0) {
-            (void)recover(port, false, done, NULL, &ignored);
+            (void)recover(port, false, "", done, NULL, &ignored);
         }
     }
     return json_array_size(done);

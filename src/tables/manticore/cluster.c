@@ -81,6 +81,28 @@ bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
            !is_catching_up(s, b, shard);
 }
 
+enum dr_code site_compare_counts(const struct manticore_site *s, const struct site_set *set,
+                                 size_t shard, struct dr_err *err)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        for (uint32_t k = 0; k < i; k++) {
+            if (site_in_sync(s, set->node[k], set->node[i], shard)) {
+                DR_TRY(site_send(set->node[k], err, .verb = DR_MC_COMPARE_COUNTS,
+                                 .table = site_shard(s, shard).text,
+                                 .node = dr_json_get_string(set->node[i]->facts, "sql")));
+                break;
+            }
+        }
+    }
+    return DR_OK;
+}
+
+bool site_has_all_writes(const json_t *cluster)
+{
+    const size_t size = (size_t)dr_json_get_integer(cluster, "size");
+    return size > 0 && 2 * size >= dr_json_get_length(cluster, "nodes_view");
+}
+
 bool site_misses_member(const struct manticore_site *s, const struct site_node *n,
                         const char *cluster)
 {

@@ -24,7 +24,7 @@ DR_MUST enum dr_code dr_copies_check_owner(const struct dr_identity *self, const
                                            const char *table, const char *uuid, struct dr_err *err);
 
 /* Appends what is wrong with a table to `flaws`, and the tables of rows that a recovery set aside
- * to `aside`. Asks no node. */
+ * to `aside`. Blocks while the nodes count rows. */
 void dr_copies_diagnose(const json_t *record, const json_t *nodes, json_t *flaws, json_t *aside);
 /* These append a text for each repair to `done`, or {"what", "error"} to `failed`. The first two
  * are quick: they withdraw the wrappers of nodes that are down, and restore quorums. */
@@ -33,4 +33,5 @@ void dr_copies_fence(const struct dr_catalog_port *catalog, const json_t *record
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
                       const json_t *nodes, json_t *done, json_t *failed);
 DR_MUST enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_t *nodes,
-                                      json_t *done, json_t *failed, struct dr_err *err);
+                                      const char *keep, json_t *done, json_t *failed,
+                                      struct dr_err *err);

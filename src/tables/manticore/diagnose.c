@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds what is wrong with the clusters and wrappers of a table, from facts that were already read.
- */
+/* Finds what is wrong with the copies, clusters and wrappers of a table. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -115,6 +114,24 @@ static void list_flaws(const struct manticore_site *s, const struct site_node *n
     }
 }
 
+/* Stops at the first shard that differs or does not answer, because each takes seconds. */
+static void list_differing(const struct manticore_site *s, json_t *flaws)
+{
+    enum dr_code rc = DR_OK;
+    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+        const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
+        const struct site_set holders = site_holders(s, shard);
+        struct dr_err why = {0};
+        rc = site_compare_counts(s, &holders, shard, &why);
+        if (rc == DR_CONFLICT) {
+            (void)json_array_append_new(flaws, json_pack("{s:s,s:s,s:s,s:s}", "shard",
+                                                         dr_json_get_string(entry, "table"), "node",
+                                                         holders.node[0]->name, "status",
+                                                         "counts differ", "why", why.msg));
+        }
+    }
+}
+
 struct site_name site_aside(const struct manticore_site *s, size_t shard)
 {
     struct site_name name;
@@ -148,6 +165,7 @@ void dr_copies_diagnose(const json_t *record, const json_t *nodes, json_t *flaws
             list_flaws(&s, &s.node[i], flaws);
             list_aside(&s, &s.node[i], aside);
         }
+        list_differing(&s, flaws);
     }
     site_fini(&s);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Repairs tables after a crash or a power loss. A shard whose copies no longer replicate is served
- * by its best copy, which takes in the rows of the others and then replaces them. Tables share
+ * by one copy (choose.c), which saves the rows that differ and replaces the others. Tables share
  * clusters, so each phase runs for all tables before the next one. A repair that is cut short
  * leaves a flaw that the next one finds. */
 #include <string.h>
@@ -14,17 +14,33 @@ enum { FENCE_MS = DR_SHARD_FENCE_WAIT_MS };
 struct repair {
     json_t *records;
     struct manticore_site *site; /* one per record; without a record where there is nothing to do */
+    const char *keep;
     json_t *done;
 };
 
 /* --- quorums --- */
 
+static bool has_lost_quorum(const struct manticore_site *s, const struct site_node *n, size_t shard)
+{
+    const struct site_name cluster = site_cluster_of(s, n, shard);
+    return !n->is_down && site_has_status(site_cluster(n, cluster.text), "non-primary") &&
+           site_misses_member(s, n, cluster.text);
+}
+
+static enum dr_code note_states(struct manticore_site *s, struct site_node *n, json_t *done,
+                                struct dr_err *err)
+{
+    for (size_t shard = 0; site_noted(s, n, "uuid")[0] != '\0' && shard < s->shard_count; shard++) {
+        DR_TRY(has_lost_quorum(s, n, shard) ? site_note_state(s, n, shard, err) : DR_OK);
+    }
+    return DR_OK;
+}
+
 static enum dr_code revive_copy(struct manticore_site *s, struct site_node *n, size_t shard,
                                 json_t *done, struct dr_err *err)
 {
     const struct site_name cluster = site_cluster_of(s, n, shard);
-    if (n->is_down || !site_has_status(site_cluster(n, cluster.text), "non-primary") ||
-        !site_misses_member(s, n, cluster.text)) {
+    if (!has_lost_quorum(s, n, shard)) {
         return DR_OK;
     }
     DR_TRY(site_look(s, n, err));
@@ -43,12 +59,13 @@ static enum dr_code revive_node(struct manticore_site *s, struct site_node *n, j
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         DR_TRY(revive_copy(s, n, shard, done, err));
     }
-    return site_note_leads(s, n, err);
+    return DR_OK;
 }
 
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
                       const json_t *nodes, json_t *done, json_t *failed)
 {
+    site_mend_nodes(catalog, records, nodes, note_states, NULL, NULL);
     site_mend_nodes(catalog, records, nodes, revive_node, done, failed);
 }
 
@@ -56,53 +73,12 @@ void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *recor
 
 static bool is_broken(const struct manticore_site *s, size_t shard)
 {
+    const struct site_set holders = site_holders(s, shard);
     bool is = false;
     for (size_t i = 0; !is && i < s->node_count; i++) {
         is = site_flaw(s, &s->node[i], shard) != NULL;
     }
-    return is;
-}
-
-/* The copy that has been taking writes has the newest version of a row. */
-static int rank_of(const struct manticore_site *s, const struct site_node *n, size_t shard)
-{
-    uint32_t others = 0;
-    const struct site_set routed = site_routed(s, n, shard, &others);
-    const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
-    if (routed.count == 1 && routed.node[0] == n && others == 0) {
-        return 3; /* an earlier repair chose it */
-    }
-    if (site_is_behind(s, n, shard)) {
-        return 0;
-    }
-    return 1 + (site_has_status(cluster, "primary") && dr_json_get_flag(cluster, "took_writes"));
-}
-
-/* Of equal copies the first node's is chosen, so that shards of one set are replicated together. */
-static enum dr_code choose_copy(struct manticore_site *s, size_t shard, struct dr_err *err)
-{
-    const struct site_set holders = site_holders(s, shard);
-    json_int_t most = -1;
-    int best = -1;
-    for (uint32_t i = 0; i < holders.count; i++) {
-        struct site_node *n = holders.node[i];
-        DR_AUTO(json) json_t *size = NULL;
-        DR_TRY(site_need_caught_up(s, n, shard, err));
-        if (!site_has_copy(s, n, shard)) {
-            continue;
-        }
-        enum dr_code rc = site_ask(n, "size_of", site_shard(s, shard).text, &size, err);
-        json_int_t rows = dr_json_get_integer(size, "rows");
-        int rank = rank_of(s, n, shard);
-        DR_TRY(rc);
-        if (rank > best ||
-            (rank == best && (rows > most || (rows == most && n < s->only[shard])))) {
-            s->only[shard] = n;
-            best = rank;
-            most = rows;
-        }
-    }
-    return DR_OK;
+    return is || site_compare_counts(s, &holders, shard, NULL) == DR_CONFLICT;
 }
 
 static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
@@ -116,9 +92,18 @@ static enum dr_code use_best_copies(struct repair *r, struct manticore_site *s, 
         }
     }
     for (size_t shard = 0; shard < s->shard_count; shard++) {
-        DR_TRY(is_broken(s, shard) ? choose_copy(s, shard, err) : DR_OK);
+        DR_TRY(is_broken(s, shard) ? site_choose_copy(s, shard, r->keep, &s->verdict[shard], err)
+                                   : DR_OK);
     }
-    return site_route(s, site_is_in_state(s, "ready"), err);
+    DR_TRY(site_route(s, site_is_in_state(s, "ready"), err));
+    for (size_t shard = 0; shard < s->shard_count; shard++) {
+        if (s->verdict[shard].has_differing_member &&
+            site_in_sync(s, s->only[shard], s->only[shard], shard)) {
+            DR_TRY(site_detach(s, s->only[shard], shard, err));
+            DR_TRY(site_refresh(s, err));
+        }
+    }
+    return DR_OK;
 }
 
 /* Whether writes to a shard of any table go to one copy at most. */
@@ -192,11 +177,14 @@ static enum dr_code absorb(struct manticore_site *s, struct site_node *other, si
 {
     const struct site_name table = site_shard(s, shard);
     if (!site_in_sync(s, s->only[shard], other, shard)) {
-        DR_TRY(site_send(s->only[shard], err, .verb = DR_MC_MERGE, .table = table.text,
-                         .node = dr_json_get_string(other->facts, "sql"),
-                         .aside = site_aside(s, shard).text));
+        const enum dr_code rc = site_send(
+            s->only[shard], err, .verb = s->verdict[shard].merges ? DR_MC_MERGE : DR_MC_SET_ASIDE,
+            .table = table.text, .node = dr_json_get_string(other->facts, "sql"),
+            .aside = site_aside(s, shard).text);
+        /* Rows with a field that is not stored cannot be saved, and outdated ones need not be. */
+        DR_TRY(rc == DR_CONFLICT && s->verdict[shard].has_all_writes ? DR_OK : rc);
     }
-    return site_send(other, err, .verb = DR_MC_DROP_SHARD, .table = table.text);
+    return site_drop_old(s, s->only[shard], other, shard, err);
 }
 
 static enum dr_code merge_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
@@ -250,11 +238,7 @@ static enum dr_code spread_and_route(struct repair *r, struct manticore_site *s,
     for (size_t shard = 0; shard < s->shard_count; shard++) {
         DR_TRY(s->only[shard] == NULL ? DR_OK : spread_group(r, s, shard, err));
     }
-    DR_TRY(site_route(s, site_is_in_state(s, "ready"), err));
-    for (size_t i = 0; i < s->node_count; i++) {
-        DR_TRY(site_note_leads(s, &s->node[i], err));
-    }
-    return DR_OK;
+    return site_route(s, site_is_in_state(s, "ready"), err);
 }
 
 static enum dr_code spread_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
@@ -293,12 +277,12 @@ static bool triage(struct manticore_site *s)
 }
 
 enum dr_code dr_copies_repair(const struct dr_catalog_port *catalog, const json_t *nodes,
-                              json_t *done, json_t *failed, struct dr_err *err)
+                              const char *keep, json_t *done, json_t *failed, struct dr_err *err)
 {
     static enum dr_code (*const phases[])(struct repair *, struct manticore_site *,
                                           struct dr_err *) = {use_best_copies, dissolve_clusters,
                                                               merge_copies, spread_copies};
-    struct repair r = {.done = done};
+    struct repair r = {.keep = keep, .done = done};
     int lock = -1;
     DR_TRY(site_lock(catalog, &lock, err));
     enum dr_code rc = catalog->list(catalog->arg, &r.records, err);

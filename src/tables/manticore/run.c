@@ -203,6 +203,23 @@ static enum dr_code settle_resent(struct manticore_site *s, const struct dr_copi
     return DR_OK;
 }
 
+/* A member may have rejoined since the copies were compared. A recovery repairs only holders, so
+ * a copy that is about to become one is compared in full. */
+static enum dr_code check_counts(struct manticore_site *s, size_t shard, struct site_set to,
+                                 struct dr_err *err)
+{
+    const struct site_set holders = site_holders(s, shard);
+    if (!site_set_has(&to, holders.node[0]) && to.count < SITE_SET_MAX) {
+        to.node[to.count++] = holders.node[0];
+    }
+    const enum dr_code rc = site_compare_counts(s, holders.count > 1 ? &holders : &to, shard, err);
+    if (rc != DR_CONFLICT || holders.count > 1) {
+        return rc;
+    }
+    DR_TRY(site_note(s, holders.node[0], site_stray_key(shard).text, "yes", err));
+    return site_look(s, holders.node[0], err);
+}
+
 /* DR_STALE if the shard has to be compared first. */
 static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copies_command *c,
                                  size_t shard, struct dr_err *err)
@@ -228,6 +245,7 @@ static enum dr_code assign_shard(struct manticore_site *s, const struct dr_copie
         return dr_fail(err, DR_BUSY, "the copies of %s are not in sync; see drover health",
                        site_shard(s, shard).text);
     }
+    DR_TRY(is_same || is_resent(s, shard) ? DR_OK : check_counts(s, shard, to, err));
     if (is_resent(s, shard)) {
         DR_TRY(is_same ? forget_resent(s, shard, err)
                        : dr_fail(err, DR_STALE, "%s was sent again, and is not compared yet",

@@ -32,6 +32,7 @@ enum dr_code site_init(struct manticore_site *s, const struct dr_catalog_port *c
                                  .shard_count = dr_json_get_length(record, "shards")};
     s->node = dr_calloc(json_array_size(nodes) + 1, sizeof *s->node);
     s->only = dr_calloc(s->shard_count + 1, sizeof(struct site_node *));
+    s->verdict = dr_calloc(s->shard_count + 1, sizeof *s->verdict);
     if (record == NULL) {
         return dr_fail_text(err);
     }
@@ -57,6 +58,7 @@ void site_fini(struct manticore_site *s)
     }
     dr_free(s->node);
     dr_free(s->only);
+    dr_free(s->verdict);
     json_decref(s->record);
     *s = (struct manticore_site){0};
 }

@@ -25,6 +25,13 @@ struct site_set {
     struct site_node *node[SITE_SET_MAX];
 };
 
+/* What a recovery knows about the copy that it keeps. */
+struct site_verdict {
+    bool has_all_writes;
+    bool merges;               /* it gets the rows that only other copies have */
+    bool has_differing_member; /* copies that replicate have different counts */
+};
+
 struct manticore_site {
     const struct dr_catalog_port *catalog;
     struct dr_identity identity;
@@ -34,6 +41,7 @@ struct manticore_site {
     struct site_node *node;
     struct site_node *
         *only; /* per shard: the one copy that wrappers use during a repair, or NULL */
+    struct site_verdict *verdict; /* per shard */
     bool is_adopting;
 };
 
@@ -99,6 +107,12 @@ DR_MUST enum dr_code site_need_caught_up(const struct manticore_site *s, const s
 /* Whether a write to either copy reaches the other. */
 bool site_in_sync(const struct manticore_site *s, const struct site_node *a,
                   const struct site_node *b, size_t shard);
+/* DR_CONFLICT if two of these copies are in sync, but have different numbers of rows. Manticore's
+ * own transfer to a node that rejoins can leave them so. */
+DR_MUST enum dr_code site_compare_counts(const struct manticore_site *s, const struct site_set *set,
+                                         size_t shard, struct dr_err *err);
+/* False for a member that has failed to start or is in the minority. */
+bool site_has_all_writes(const json_t *cluster);
 /* Whether the cluster's view has a member that did not answer. */
 bool site_misses_member(const struct manticore_site *s, const struct site_node *n,
                         const char *cluster);
@@ -171,13 +185,14 @@ DR_MUST enum dr_code site_fence(struct manticore_site *s, struct site_node *n, s
 DR_MUST enum dr_code site_fence_table(const struct dr_catalog_port *catalog, const json_t *record,
                                       const char *name, const char *url, struct dr_err *err);
 
-/* --- lead.c --- */
+/* --- choose.c --- */
 
-/* Notes on the node which holders its copies go on without, and which have caught up. */
-DR_MUST enum dr_code site_note_leads(struct manticore_site *s, struct site_node *n,
+/* Notes the state of a copy that is about to go on alone. A restart leaves no other evidence. */
+DR_MUST enum dr_code site_note_state(struct manticore_site *s, struct site_node *n, size_t shard,
                                      struct dr_err *err);
-/* Whether, by these notes, another holder has gone on without the node. */
-bool site_is_behind(const struct manticore_site *s, const struct site_node *n, size_t shard);
+/* Sets s->only[shard]. `keep` is as in dr_health_recover. DR_CONFLICT if a person has to choose. */
+DR_MUST enum dr_code site_choose_copy(struct manticore_site *s, size_t shard, const char *keep,
+                                      struct site_verdict *out, struct dr_err *err);
 
 /* --- tidy.c and alter.c: commands --- */
 
@@ -188,6 +203,9 @@ site_command_fn site_claim, site_drop, site_tidy, site_notice, site_down, site_u
 /* Saves on `keeper` the rows that differ on `n`. */
 DR_MUST enum dr_code site_set_aside(const struct manticore_site *s, struct site_node *keeper,
                                     const struct site_node *n, size_t shard, struct dr_err *err);
+/* Drops the copy on `n`, which has left its cluster and is not in use. */
+DR_MUST enum dr_code site_drop_old(struct manticore_site *s, const struct site_node *keeper,
+                                   struct site_node *n, size_t shard, struct dr_err *err);
 /* Drops the node's copy, unless it is a holder's or no holder answers with one. */
 DR_MUST enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size_t shard,
                                      struct dr_err *err);

@@ -181,6 +181,16 @@ static enum dr_code await_late_writes(struct manticore_site *s, const struct sit
                      .node = dr_json_get_string(keeper->facts, "sql"));
 }
 
+enum dr_code site_drop_old(struct manticore_site *s, const struct site_node *keeper,
+                           struct site_node *n, size_t shard, struct dr_err *err)
+{
+    if (n == keeper || !site_has_copy(s, n, shard) || !site_has_copy(s, keeper, shard)) {
+        return DR_OK;
+    }
+    DR_TRY(await_late_writes(s, keeper, n, err));
+    return drop_copy(s, n, shard, false, err);
+}
+
 enum dr_code site_drop_spare(struct manticore_site *s, struct site_node *n, size_t shard,
                              struct dr_err *err)
 {
@@ -291,9 +301,6 @@ enum dr_code site_tidy(struct manticore_site *s, const struct dr_copies_command 
         DR_TRY(site_holders(s, shard).count == 1 ? go_on_without(s, shard, err) : DR_OK);
     }
     DR_TRY(site_prune(s, c->clusters, err));
-    for (size_t i = 0; i < s->node_count; i++) {
-        DR_TRY(site_note_leads(s, &s->node[i], err));
-    }
     for (size_t i = 0; i < json_array_size(c->nodes); i++) {
         struct site_node *n = site_find(s, json_string_value(json_array_get(c->nodes, i)));
         if (n != NULL && site_is_serving(n) && (is_ending(s) || !holds_any(s, n))) {
@@ -310,9 +317,7 @@ static enum dr_code note_doubts(struct manticore_site *s, const struct site_node
                                 struct dr_err *err)
 {
     const json_t *cluster = site_cluster(n, site_cluster_of(s, n, shard).text);
-    size_t size = (size_t)dr_json_get_integer(cluster, "size");
-    bool is_proven = size > 0 && 2 * size >= dr_json_get_length(cluster, "nodes_view");
-    for (size_t i = 0; cluster != NULL && !is_proven && i < s->node_count; i++) {
+    for (size_t i = 0; cluster != NULL && !site_has_all_writes(cluster) && i < s->node_count; i++) {
         if (s->node[i].is_down) {
             DR_TRY(note_everywhere(s, doubt_key(&s->node[i], shard).text, "yes", err));
         }

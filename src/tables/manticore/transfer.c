@@ -7,7 +7,10 @@
  *
  * An UPDATE is safe with neither: it skips a locked shard without an error, and can deadlock one
  * that a JOIN is sending. So where nodes run UPDATEs, the members join first, and the whole table
- * refuses writes while each shard is sent. */
+ * refuses writes while each shard is sent.
+ *
+ * Manticore keeps a receiver's old RAM chunk beside the files that it sends. So a receiver's old
+ * copy is dropped first, at the last moment. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -197,6 +200,18 @@ static enum dr_code check_no_update(const struct transfer *t, size_t shard, stru
                    t->source->name, site_shard(t->site, shard).text);
 }
 
+static enum dr_code add_shard(const struct transfer *t, size_t shard, const char *cluster,
+                              struct dr_err *err)
+{
+    for (uint32_t i = 0; i < t->members->count; i++) {
+        if (site_cluster(t->members->node[i], cluster) != NULL) {
+            DR_TRY(site_drop_old(t->site, t->source, t->members->node[i], shard, err));
+        }
+    }
+    return site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
+                     .table = site_shard(t->site, shard).text);
+}
+
 static enum dr_code add_all(const struct transfer *t, const char *cluster, struct dr_err *err)
 {
     const bool locks_writes = count_joined(t, cluster) > 1 && !site_is_in_state(t->site, "making");
@@ -205,13 +220,25 @@ static enum dr_code add_all(const struct transfer *t, const char *cluster, struc
         if (!has_to_move(t, shard, cluster)) {
             continue;
         }
-        DR_TRY(site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                         .table = site_shard(t->site, shard).text));
+        DR_TRY(add_shard(t, shard, cluster, err));
         if (locks_writes) {
             DR_TRY(check_no_update(t, shard, err));
         }
     }
     return DR_OK;
+}
+
+static enum dr_code join(const struct transfer *t, struct site_node *n, const char *cluster,
+                         struct dr_err *err)
+{
+    for (size_t i = 0; site_cluster(n, cluster) == NULL && i < json_array_size(t->shards); i++) {
+        const size_t shard = site_number_at(t->shards, i);
+        if (strcmp(site_cluster_of(t->site, t->source, shard).text, cluster) == 0) {
+            DR_TRY(site_drop_old(t->site, t->source, n, shard, err));
+        }
+    }
+    return site_send(n, err, .verb = DR_MC_JOIN_CLUSTER, .cluster = cluster,
+                     .at = site_binary(t->source));
 }
 
 /* A write that began before its shard entered the cluster is not replicated, so it must end before
@@ -221,8 +248,7 @@ static enum dr_code join_all(const struct transfer *t, const char *cluster, stru
     DR_TRY(site_wait_unused(t->site, err));
     for (uint32_t i = 0; i < t->members->count; i++) {
         if (t->members->node[i] != t->source) {
-            DR_TRY(site_send(t->members->node[i], err, .verb = DR_MC_JOIN_CLUSTER,
-                             .cluster = cluster, .at = site_binary(t->source)));
+            DR_TRY(join(t, t->members->node[i], cluster, err));
         }
     }
     return DR_OK;
@@ -236,6 +262,7 @@ static enum dr_code send_while_writable(const struct transfer *t, const char *cl
         t->site, err)); /* a lock does not wait for a write that began in the former cluster */
     DR_TRY(await_members(t, err));
     DR_TRY(add_all(t, cluster, err));
+    DR_TRY(site_look(t->site, t->source, err));
     return join_all(t, cluster, err);
 }
 
@@ -245,8 +272,7 @@ static enum dr_code add_read_only(const struct transfer *t, size_t shard, const 
     DR_TRY(site_refuse_writes(t->site, err));
     DR_TRY(detach(t, shard, err));
     DR_TRY(await_members(t, err));
-    return site_send(t->source, err, .verb = DR_MC_ALTER_ADD, .cluster = cluster,
-                     .table = site_shard(t->site, shard).text);
+    return add_shard(t, shard, cluster, err);
 }
 
 static enum dr_code send_one_read_only(const struct transfer *t, size_t shard, const char *cluster,
@@ -261,6 +287,7 @@ static enum dr_code send_while_read_only(const struct transfer *t, const char *c
                                          struct dr_err *err)
 {
     DR_TRY(join_all(t, cluster, err));
+    DR_TRY(site_refresh(t->site, err));
     for (size_t i = 0; i < json_array_size(t->shards); i++) {
         size_t shard = site_number_at(t->shards, i);
         DR_TRY(has_to_move(t, shard, cluster) ? send_one_read_only(t, shard, cluster, err) : DR_OK);

@@ -10,9 +10,10 @@ import operations
 import program
 import stores
 from manticore_nodes import TROUBLE
-from harness import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, must
+from harness import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, ask_json, must, same, serving, until
 
 YES = ("--yes", "--quiet")
+MERGE = ("health", "--recover", "--keep", "all")
 LONG = {"power loss rf 3", "node down rf 3", "exec rf 1", "node down in a hold rf 2", "power loss in a hold",
         "node down rf 1", "source lost in a move", "drop with a node down", "stray write", "released creation"}
 
@@ -92,37 +93,122 @@ def power_loss(case, rf):
     case.create(3, rf).fill().write(replaces=False).written_more(30)
     cut_power(case)
     case.drover.must("health", wanted=UNHEALTHY, says="recovery-required")
-    case.drover.run("health", "--recover", env={"DROVER_FAULT": "manticore.change.done@9=kill"})
-    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
+    case.drover.run(*MERGE, env={"DROVER_FAULT": "manticore.change.done@9=kill"})
+    case.until(lambda: case.drover.run(*MERGE)[0] == DONE)
     take_aside(case)
     case.written_more()
     case.check_all()
     case.one_cluster_per_set()
 
 
-def power_loss_after_a_crash(case):
-    """The copy that went on alone wins, although the other one has more rows and takes writes after the restart."""
-    case.create(1, 2, (1, 2)).fill(5).check_all()
-    first, second = case.nodes.all[:2]
-    first.die()
-    case.until(lambda: statuses(second) == {"non-primary"})
-    case.drover.run("health", "--recover")
+def until_older(nodes):
+    """Uptimes have whole seconds. After this, a node that starts is clearly younger."""
+    until(lambda: all(node.uptime() >= 4 for node in nodes))
+
+
+def create_pair(case, more_columns="", shards=1):
+    args = case.create_args(shards, 2, (1, 2))
+    args[args.index("--columns") + 1] += more_columns
+    case.drover.must(*args)
+    return case.nodes.all[:2]
+
+
+def go_on_alone(case, is_crash=True, more_columns=""):
+    """The second node changes row 1 and deletes row 2, so that the outdated copy has more rows."""
+    first, second = create_pair(case, more_columns)
+    case.fill(5).check_all()
+    if is_crash:
+        first.die()
+        case.until(lambda: statuses(second) == {"non-primary"})
+        case.drover.run("health", "--recover")
+    else:
+        first.stop()
     case.until(lambda: try_write(case, 2, 1))
-    second.die()
-    second.start()
-    first.start()
-    case.until(lambda: try_write(case, 1, 100))
-    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
-    aside = take_aside(case)
-    must(aside == {1: "base-1", 100: "late"}, f"set aside: {aside}")
+    until(lambda: second.ask("DELETE FROM users WHERE id = 2").affected, ignoring=TROUBLE)
+    del case.base[2]
+    return first, second
+
+
+def recover(case, *options, aside=None):
+    case.until(lambda: case.drover.run("health", "--recover", *options)[0] == DONE)
+    same(take_aside(case), {1: "base-1", 2: "base-2"} if aside is None else aside, "rows set aside")
     case.check_all()
 
-    # The lead has ended with the recovery: now the copy that takes writes wins.
-    for step in (first.die, second.die, second.start, first.start):
+
+def must_ask(case):
+    before = [node.rows("system.users_s0") for node in case.nodes.all[:2]]
+    case.until(lambda: names(case.drover.must("health", "--recover", wanted=UNHEALTHY), "users_s0*--keep"))
+    case.drover.must("health", "--recover", "--keep", "n", wanted=UNHEALTHY, says="--keep")
+    same([node.rows("system.users_s0") for node in case.nodes.all[:2]], before)
+
+
+def failed_rejoin(case, is_crash=True, more_columns=""):
+    first, second = go_on_alone(case, is_crash, more_columns)
+    until_older([second])
+    first.start_without([second])
+    must_report(case, "n1", "recovery-required")
+    recover(case, "--keep", "all", aside={} if more_columns else None)  # nothing is in doubt, so nothing is merged
+
+
+def recovery_killed_again_and_again(case):
+    """Each try gets one statement further, and the first ones destroy the evidence."""
+    first, second = go_on_alone(case, is_crash=False)
+    until_older([second])
+    first.start_without([second])
+    for number in itertools.count(1):
+        if case.drover.run("health", "--recover", env={"DROVER_FAULT": f"manticore.change.done@{number}=kill"})[0] >= 0:
+            break
+    recover(case)
+
+
+def power_loss_after_a_crash(case):
+    """The copy that went on alone wins, although the other one has more rows and is primary after the restart."""
+    first, second = go_on_alone(case)
+    for step in (second.die, second.start, first.start):
         step()
-    case.until(lambda: try_write(case, 1, 2))
-    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
-    take_aside(case)
+    recover(case)
+
+    # That says nothing about the next time, when the other copy goes on and drover does not see it.
+    second.stop()
+    case.until(lambda: try_write(case, 1, 3))
+    for step in (first.die, first.start, second.start):
+        step()
+    must_ask(case)
+    recover(case, "--keep", "n3,n1,n2", aside={3: "base-3"})
+
+
+def both_copies_took_writes(case):
+    first, second = go_on_alone(case)
+    for step in (second.die, second.start, first.start):
+        step()
+    case.until(lambda: try_write(case, 1, 100))
+    must_ask(case)
+    with serving("--data", case.drover.data) as daemon:
+        case.until(lambda: not ask_json(daemon.port, "/health/recover?keep=n2", "")["failed"])
+    recover(case, aside={1: "base-1", 2: "base-2", 100: case.base.pop(100)})
+
+
+def doubled_copy(case):
+    """As Manticore's own transfer or an earlier release leaves it. It must not become the source of a move."""
+    first, second = create_pair(case, shards=2)
+    case.fill(9).check_all()
+    until_older([second])
+    first.stop()
+    first.start()
+    case.check_all()
+    [cluster], rows = second.clusters(), second.rows("system.users_s1")
+    for sql in (f"ALTER CLUSTER {cluster} DROP", "FLUSH RAMCHUNK", f"ALTER CLUSTER {cluster} ADD"):
+        until(lambda: second.ask(sql + " system.users_s1") is not None, 30, ignoring=TROUBLE)
+    case.until(lambda: first.count("system.users_s1") == 2 * len(rows))
+    case.drover.must("health", wanted=UNHEALTHY, says="counts differ")
+    case.drover.must(*case.rebalance_args(add=(3,), remove=(2,)), wanted=ROLLED_BACK, says="health --recover")
+    recover(case, aside=rows)
+
+
+def counts_agree_under_writes(case):
+    case.create(2, 3).fill().write(3, pause=0.001).written_more()
+    for _ in range(10):
+        case.drover.must("health")
     case.check_all()
 
 
@@ -131,17 +217,14 @@ def power_loss_in_a_hold(case):
     cut_power(case)
     run.terminate()
     case.drover.finish(run)
-    case.drover.run("health", "--recover")
+    case.drover.run(*MERGE)
     case.drover.must("rollback", 2, *YES)
     take_aside(case)
     case.check_all()
 
 
 def split_copies(case, more_columns=""):
-    args = case.create_args(1, 2, (1, 2))
-    args[args.index("--columns") + 1] += more_columns
-    case.drover.must(*args)
-    first, second = case.nodes.all[:2]
+    first, second = create_pair(case, more_columns)
     first.ask(f"DELETE CLUSTER {next(iter(first.clusters()))}")
     first.ask("REPLACE INTO system.users_s0 (id, v) VALUES (1, 'small'), (101, 'it\\'s')")
     second.ask("REPLACE INTO system.users_s0 (id, v) VALUES (1, 'large'), (102, 'b'), (103, 'c')")
@@ -156,7 +239,8 @@ def diverged(case):
     row = first.ask("SELECT * FROM system.users_s0 WHERE id = 101").rows
     first.ask("DROP TABLE users OPTION force=1")
     must_report(case, "n1", "wrapper missing")
-    case.drover.must("health", "--recover")
+    must_ask(case)
+    case.drover.must(*MERGE)
     aside = take_aside(case)
     must(aside == {1: "small", 101: "it's"}, f"set aside: {aside}")
     must(first.ask("SELECT * FROM users WHERE id = 101").rows == row, "the merged row has changed")
@@ -174,7 +258,7 @@ def merge_pages(case, shared, extra):
     insert(first, [2, *(key for key in shared if key < 0)])
     insert(second, [*range(2, 50), *shared])
     rows, before = second.count("system.users_s0"), first.rows_looked_up()
-    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
+    case.until(lambda: case.drover.run(*MERGE)[0] == DONE)
     must(first.count("users") == rows + len(extra) + 1, "rows were not merged")
     return first.rows_looked_up() - before
 
@@ -191,7 +275,7 @@ def large_ids_are_compared(case):
 
 def diverged_without_stored_text(case):
     first, _ = split_copies(case, ", body text indexed")
-    case.drover.must("health", "--recover", wanted=UNHEALTHY, says="failed: *system.users_s0*stored")
+    case.drover.must(*MERGE, wanted=UNHEALTHY, says="failed: *system.users_s0*stored")
     must(101 in first.rows("system.users_s0") and try_write(case, 1, 999), "a copy was lost, or writes fail")
     first.ask("INSERT INTO users (id, v) VALUES (101, 'it\\'s')")
     first.ask("DROP TABLE system.users_s0")
@@ -371,6 +455,21 @@ def change_schema(case, rf):
         must(found == [1, 0], f"a text setting was lost: {found}")
 
 
+def exec_after_a_restart(case, is_updated=False):
+    """The receiver's old RAM chunk has rows that are deleted, and rows that it is sent again."""
+    first, second = create_pair(case, shards=2)
+    case.fill().check_all()
+    second.stop()
+    second.start()
+    case.check_all()
+    first.ask("DELETE FROM users WHERE id = 2")
+    del case.base[2]
+    if is_updated:
+        first.ask("UPDATE users SET v = 'base-1' WHERE id = 1")
+    case.drover.must(*exec_args("min_infix_len='2'", "min_infix_len='0'"))
+    case.check_all()
+
+
 def copied_folder(case):
     case.create(1, 2, (1, 2)).fill()
     build = case.drover.program.removesuffix("/drover")
@@ -392,8 +491,11 @@ CASES = {f"{name} rf {rf}": partial(run, rf=rf) for name, run, rfs in (
 CASES |= {run.__name__.replace("_", " "): run for run in (
     crash_under_a_daemon, power_loss_in_a_hold, diverged, diverged_without_stored_text, drop_with_a_node_down,
     outdated_survivor, source_lost_in_a_move, copied_folder, comparison_is_linear, large_ids_are_compared,
-    power_loss_after_a_crash, node_still_catching_up)}
-CASES |= {"stray write": partial(stray_write, has_daemon=False),
+    power_loss_after_a_crash, node_still_catching_up, failed_rejoin, recovery_killed_again_and_again,
+    both_copies_took_writes, doubled_copy, counts_agree_under_writes, exec_after_a_restart)}
+CASES |= {"failed rejoin without stored text": partial(failed_rejoin, is_crash=False, more_columns=", b text indexed"),
+          "exec after a restart and an update": partial(exec_after_a_restart, is_updated=True),
+          "stray write": partial(stray_write, has_daemon=False),
           "stray write under a daemon": partial(stray_write, has_daemon=True),
           "released creation": partial(released_creation, is_undone=False),
           "released creation undone": partial(released_creation, is_undone=True)}
