@@ -106,7 +106,7 @@ def a_lost_front_is_restored_from_an_old_dump(site):
         rows = site.rows()
         site.renew("shop")
         restore(dump, url, code=code)
-        must(fails(site.insert, 1).code == IS_COPY, "it takes writes")
+        must(fails(site.insert, 1).code == IS_COPY, "the insert failed for another reason")
         site.drover.must(*site.undistribute("users"), wanted=REFUSED, says="node-up")
         site.bring_up()
         must(site.rows() == rows, f"the rows differ: {site.rows()[:1]}")

@@ -14,7 +14,7 @@ SELECT string_agg(line, chr(10) ORDER BY line COLLATE "C") FROM (
     UNION ALL SELECT 'unique ' || pg_get_indexdef(indexrelid)
     FROM pg_catalog.pg_index WHERE indrelid = (SELECT oid FROM r) AND indisunique
     UNION ALL SELECT format('trigger %s %s %s', tgname, tgenabled, tgtype)
-    FROM pg_catalog.pg_trigger WHERE tgrelid = (SELECT oid FROM r) AND NOT tgisinternal
+    FROM pg_catalog.pg_trigger WHERE tgrelid = (SELECT oid FROM r) AND NOT tgisinternal AND tgname <> 'drover_mark'
     UNION ALL SELECT format('rule %s %s', rulename, ev_enabled)
     FROM pg_catalog.pg_rewrite WHERE ev_class = (SELECT oid FROM r)
     UNION ALL SELECT format('child %s %s %s', conrelid, conname, confdeltype)
