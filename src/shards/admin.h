@@ -21,7 +21,7 @@ DR_MUST enum dr_code dr_shard_owners(struct dr_store *s, json_t **out, struct dr
 /* Records the catalog of the shard's table, in place of any other. */
 DR_MUST enum dr_code dr_shard_claim(struct dr_store *s, const struct dr_shard_id *id,
                                     const char *catalog, struct dr_err *err);
-/* PostgreSQL: removes the claim of a table that is gone, and drover's notes with the last one. */
+/* Removes the claim of a table that is gone, and drover's notes with the last one. */
 DR_MUST enum dr_code dr_shard_forget(struct dr_store *s, const struct dr_shard_id *id,
                                      struct dr_err *err);
 /* Tells writers that maps older than `version` are out of date. The table must be claimed. */
