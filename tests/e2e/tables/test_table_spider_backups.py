@@ -50,7 +50,7 @@ class Shop(Site):
                      f"DELETE FROM {table} WHERE id % 6 = 0")
         query = f"SELECT id, v FROM %s WHERE id IN {tuple(range(300))}"
         rows, wanted = (sorted(self.ask(query % table)) for table in ("bills", "drover.twin"))
-        must(rows == wanted, f"the front has {rows}, not {wanted}")
+        must(rows == wanted, f"{rows} instead of {wanted}")
 
     def change(self, verb, *options):
         self.drover.must("table", verb, "bills", *options, "--hold", "0s", *PATIENT, *YES)
