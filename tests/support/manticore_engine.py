@@ -595,7 +595,7 @@ def aggregate(item, rows):
     values = [row[column] for row in rows if column in row]
     if not values:
         return 0
-    return {"sum": lambda all_: (sum(all_) + 2**63) % 2**64 - 2**63, "min": min, "max": max}[name](values)
+    return {"sum": sum, "min": min, "max": max}[name](values)
 
 
 def select_rows(s, columns, rows):

@@ -96,10 +96,10 @@ static const char *asked(const struct inquiry *q, const char *key)
 static enum dr_code add_last_cell(void *arg, const char *const *cell, const char *const *name,
                                   uint32_t count, struct dr_err *err)
 {
-    int64_t number = 0;
+    uint64_t number = 0;
     (void)name, (void)err;
-    if (count > 0 && cell[count - 1] != NULL && dr_parse_i64(cell[count - 1], &number)) {
-        *(uint64_t *)arg += (uint64_t)number;
+    if (count > 0 && cell[count - 1] != NULL && dr_parse_u64(cell[count - 1], &number)) {
+        *(uint64_t *)arg += number;
     }
     return DR_OK;
 }
@@ -120,10 +120,7 @@ static enum dr_code add_size(const struct inquiry *q, const char *shard, json_t 
 /* "started_at" is the node's start on this process's monotonic clock. */
 static enum dr_code gather_state(const struct inquiry *q, const char *shard, struct dr_err *err)
 {
-    uint64_t uptime_s = 0, sum = 0;
-    const char *sql = dr_arena_printf(q->arena, "SELECT sum(id) FROM %s", shard);
-    DR_TRY(manticore_ask(q->store, sql, add_last_cell, &sum, err));
-    DR_TRY(dr_json_set(q->facts, "id_sum", json_integer((json_int_t)sum), err));
+    uint64_t uptime_s = 0;
     DR_TRY(manticore_ask(q->store, "SHOW STATUS LIKE 'uptime'", add_last_cell, &uptime_s, err));
     const json_int_t started_at = (json_int_t)dr_mono_now() - 1000 * (json_int_t)uptime_s;
     DR_TRY(dr_json_set(q->facts, "started_at", json_integer(started_at), err));

@@ -140,7 +140,7 @@ struct site_name site_aside(const struct manticore_site *s, size_t shard)
     return name;
 }
 
-static void list_aside(const struct manticore_site *s, const struct site_node *n, json_t *aside)
+void site_list_aside(const struct manticore_site *s, const struct site_node *n, json_t *aside)
 {
     const json_t *tables = json_object_get(n->facts, "system_tables");
     char pattern[SITE_NAME_BYTES];
@@ -163,7 +163,7 @@ void dr_copies_diagnose(const json_t *record, const json_t *nodes, json_t *flaws
     if (site_init_seen(&s, NULL, record, nodes) == DR_OK) {
         for (size_t i = 0; i < s.node_count; i++) {
             list_flaws(&s, &s.node[i], flaws);
-            list_aside(&s, &s.node[i], aside);
+            site_list_aside(&s, &s.node[i], aside);
         }
         list_differing(&s, flaws);
     }

@@ -20,27 +20,12 @@ struct repair {
 
 /* --- quorums --- */
 
-static bool has_lost_quorum(const struct manticore_site *s, const struct site_node *n, size_t shard)
-{
-    const struct site_name cluster = site_cluster_of(s, n, shard);
-    return !n->is_down && site_has_status(site_cluster(n, cluster.text), "non-primary") &&
-           site_misses_member(s, n, cluster.text);
-}
-
-static enum dr_code note_states(struct manticore_site *s, struct site_node *n, json_t *done,
-                                struct dr_err *err)
-{
-    for (size_t shard = 0; site_noted(s, n, "uuid")[0] != '\0' && shard < s->shard_count; shard++) {
-        DR_TRY(has_lost_quorum(s, n, shard) ? site_note_state(s, n, shard, err) : DR_OK);
-    }
-    return DR_OK;
-}
-
 static enum dr_code revive_copy(struct manticore_site *s, struct site_node *n, size_t shard,
                                 json_t *done, struct dr_err *err)
 {
     const struct site_name cluster = site_cluster_of(s, n, shard);
-    if (!has_lost_quorum(s, n, shard)) {
+    if (n->is_down || !site_has_status(site_cluster(n, cluster.text), "non-primary") ||
+        !site_misses_member(s, n, cluster.text)) {
         return DR_OK;
     }
     DR_TRY(site_look(s, n, err));
@@ -65,7 +50,6 @@ static enum dr_code revive_node(struct manticore_site *s, struct site_node *n, j
 void dr_copies_revive(const struct dr_catalog_port *catalog, const json_t *records,
                       const json_t *nodes, json_t *done, json_t *failed)
 {
-    site_mend_nodes(catalog, records, nodes, note_states, NULL, NULL);
     site_mend_nodes(catalog, records, nodes, revive_node, done, failed);
 }
 
@@ -225,6 +209,7 @@ static enum dr_code spread_group(struct repair *r, struct manticore_site *s, siz
     DR_TRY(site_replicate(s, group, source, &members, FENCE_MS, err));
     for (size_t i = 0; i < json_array_size(group); i++) {
         size_t shard = site_number_at(group, i);
+        DR_TRY(site_note(s, source, site_merge_key(shard).text, "", err));
         s->only[shard] = NULL;
         (void)json_array_append_new(r->done, json_sprintf("replicated %s from its copy on %s",
                                                           site_shard(s, shard).text, source->name));
@@ -243,7 +228,17 @@ static enum dr_code spread_and_route(struct repair *r, struct manticore_site *s,
 
 static enum dr_code spread_copies(struct repair *r, struct manticore_site *s, struct dr_err *err)
 {
+    DR_AUTO(json) json_t *aside = json_array();
     enum dr_code rc = spread_and_route(r, s, err);
+    for (size_t i = 0; i < s->node_count; i++) {
+        site_list_aside(s, &s->node[i], aside);
+    }
+    if (json_array_size(aside) > 0) {
+        (void)json_array_append_new(
+            r->done,
+            json_sprintf("rows of %s that differed are set aside; drover health lists them",
+                         s->table.text));
+    }
     if (rc == DR_OK) {
         (void)json_array_append_new(r->done,
                                     json_sprintf("updated the wrappers of %s", s->table.text));

@@ -162,6 +162,7 @@ DR_MUST enum dr_code site_route(struct manticore_site *s, bool adds_missing, str
 #define SITE_ASIDE "_aside_" /* in the name of a table of rows that differed between copies */
 
 struct site_name site_aside(const struct manticore_site *s, size_t shard); /* a new such name */
+void site_list_aside(const struct manticore_site *s, const struct site_node *n, json_t *aside);
 /* A site with the facts in `nodes`. DR_UNSUPPORTED for a table of another engine. */
 DR_MUST enum dr_code site_init_seen(struct manticore_site *s, const struct dr_catalog_port *catalog,
                                     const json_t *record, const json_t *nodes);
@@ -187,9 +188,8 @@ DR_MUST enum dr_code site_fence_table(const struct dr_catalog_port *catalog, con
 
 /* --- choose.c --- */
 
-/* Notes the state of a copy that is about to go on alone. A restart leaves no other evidence. */
-DR_MUST enum dr_code site_note_state(struct manticore_site *s, struct site_node *n, size_t shard,
-                                     struct dr_err *err);
+/* The key of the note on the chosen copy that lets the next recovery finish a merge. */
+struct site_name site_merge_key(size_t shard);
 /* Sets s->only[shard]. `keep` is as in dr_health_recover. DR_CONFLICT if a person has to choose. */
 DR_MUST enum dr_code site_choose_copy(struct manticore_site *s, size_t shard, const char *keep,
                                       struct site_verdict *out, struct dr_err *err);

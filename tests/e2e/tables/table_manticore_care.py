@@ -10,7 +10,7 @@ import operations
 import program
 import stores
 from manticore_nodes import TROUBLE
-from harness import DONE, REFUSED, ROLLED_BACK, UNHEALTHY, ask_json, must, same, serving, until
+from harness import DONE, KILLED, REFUSED, ROLLED_BACK, UNHEALTHY, ask_json, must, same, serving, until
 
 YES = ("--yes", "--quiet")
 MERGE = ("health", "--recover", "--keep", "all")
@@ -26,7 +26,7 @@ def try_write(case, number, key):
     with contextlib.suppress(*TROUBLE):
         case.node(number).ask(f"REPLACE INTO users (id, v) VALUES ({key}, 'late')")
         case.base[key] = "late"
-    return key in case.base
+    return case.base.get(key) == "late"
 
 
 def take_aside(case):
@@ -162,13 +162,14 @@ def recovery_killed_again_and_again(case):
 
 
 def power_loss_after_a_crash(case):
-    """The copy that went on alone wins, although the other one has more rows and is primary after the restart."""
+    """The outdated copy has more rows and is primary after the restart. That must not make it win."""
     first, second = go_on_alone(case)
     for step in (second.die, second.start, first.start):
         step()
-    recover(case)
+    must_ask(case)
+    recover(case, "--keep", "n2")
 
-    # That says nothing about the next time, when the other copy goes on and drover does not see it.
+    # The next time, the other copy goes on, and the counts are equal.
     second.stop()
     case.until(lambda: try_write(case, 1, 3))
     for step in (first.die, first.start, second.start):
@@ -240,7 +241,9 @@ def diverged(case):
     first.ask("DROP TABLE users OPTION force=1")
     must_report(case, "n1", "wrapper missing")
     must_ask(case)
-    case.drover.must(*MERGE)
+    case.drover.must(*MERGE, wanted=KILLED, env={"DROVER_FAULT": "manticore.change.done@6=kill"})
+    must(101 not in case.node(2).rows("system.users_s0"), "it was killed too late")
+    case.drover.must("health", "--recover", says="drover health")  # it finishes the merge
     aside = take_aside(case)
     must(aside == {1: "small", 101: "it's"}, f"set aside: {aside}")
     must(first.ask("SELECT * FROM users WHERE id = 101").rows == row, "the merged row has changed")
