@@ -251,6 +251,7 @@ static const struct {
     {"connection refused", DR_UNREACHABLE},
     {"network error", DR_UNREACHABLE},
     {"timed out", DR_BUSY},
+    {"(null)", DR_BUSY}, /* a transfer gives no reason when its connections time out */
     {"already exists", DR_EXISTS},
     {"already part of cluster", DR_CONFLICT},
     {"is not in cluster", DR_CONFLICT},
