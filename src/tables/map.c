@@ -54,7 +54,10 @@ static enum dr_code read_map(const char *table, json_t **out, struct dr_err *err
                        table);
     }
     if (strcmp(state, "ready") != 0 && strcmp(state, "changing") != 0) {
-        return dr_fail(err, DR_BUSY, "%s is being created or dropped", table);
+        return dr_fail(err, DR_BUSY,
+                       "%s is being created, distributed or dropped; a table that is being "
+                       "distributed needs --url",
+                       table);
     }
     *out = json_pack("{s:O, s:b, s:s?, s:o}", "version", json_object_get(record, "version"),
                      "is_changing", strcmp(state, "changing") == 0, "front", find_front(record),
