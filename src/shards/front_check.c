@@ -8,6 +8,7 @@
 #include "shards/front_private.h"
 
 #include <text/shards/sql/mariadb_facts.sql.h>
+#include <text/shards/sql/mariadb_powerless.sql.h>
 #include <text/shards/sql/mariadb_settings.sql.h>
 #include <text/shards/sql/postgres_facts.sql.h>
 
@@ -21,6 +22,7 @@ const json_t *admin_facts(struct admin_script *x, const char *table)
     const char *query =
         x->sql.is_pg ? postgres_facts_sql
                      : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
+    query = admin_replace(x, query, "{powerless}", mariadb_powerless_sql);
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
     json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
                                             "columns", "rules", "key", "hash", "numbered", "flaws",

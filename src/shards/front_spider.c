@@ -15,6 +15,7 @@
 #include <text/shards/sql/mariadb_decoy.sql.h>
 #include <text/shards/sql/mariadb_definer.sql.h>
 #include <text/shards/sql/mariadb_generated.sql.h>
+#include <text/shards/sql/mariadb_powerless.sql.h>
 
 #define OWN_COUNTER "auto_increment_mode \"1\""
 
@@ -140,10 +141,10 @@ static const char *partitioning(struct admin_script *x, const char *key, struct 
     return dr_sql_keep(&x->sql, &out);
 }
 
-/* Repeats the mode, because reading the partitions' comments would make Spider ask the nodes. */
+/* Repeats the modes, because reading the partitions' comments would make Spider ask the nodes. */
 static const char *comment(struct admin_script *x)
 {
-    return dr_sql_format(&x->sql, "COMMENT = '%s, " OWN_COUNTER "'", admin_stamp(x));
+    return dr_sql_format(&x->sql, "COMMENT = '%s, " OWN_COUNTER ", " ONE_LINK "'", admin_stamp(x));
 }
 
 /* Spider would send the value of a generated column, which the shard refuses. So the front has an
@@ -256,8 +257,7 @@ static bool has_trigger(struct admin_script *x, const char *condition)
                           x->id->name, condition)) > 0;
 }
 
-/* The definer is the database's owner if possible, or else this account. Any other is replaced,
- * since the trigger fails once its definer has been dropped. */
+/* The definer is the database's owner if possible, or else this account. One that works stays. */
 static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event, const char *body)
 {
     const char *name = dr_sql_format(&x->sql, "drover_%ss_%s", event, x->id->owner);
@@ -267,13 +267,12 @@ static void add_trigger(struct admin_script *x, exec_fn *exec, const char *event
         "SET STATEMENT lock_wait_timeout = %d FOR CREATE OR REPLACE DEFINER = {definer} TRIGGER "
         "\"%s\" BEFORE %s ON \"%s\" FOR EACH ROW %s",
         ADMIN_UPDATE_WAIT_S, name, event, x->id->name, body);
-    const char *match =
-        dr_sql_format(&x->sql, "TRIGGER_NAME = '%s' AND DEFINER IN (%s, {also})", name,
-                      dr_sql_literal(&x->sql, admin_replace(x, owner, "'", "")));
-    if (owner[0] != '\0' && !has_trigger(x, admin_replace(x, match, "{also}", "NULL"))) {
+    const char *works =
+        dr_sql_format(&x->sql, "TRIGGER_NAME = '%s' AND NOT (%s)", name, mariadb_powerless_sql);
+    if (owner[0] != '\0' && !has_trigger(x, works)) {
         exec_if_allowed(x, admin_replace(x, create, "{definer}", owner));
     }
-    if (!has_trigger(x, admin_replace(x, match, "{also}", "CURRENT_USER"))) {
+    if (!has_trigger(x, works)) {
         exec(x, admin_replace(x, create, "{definer}", "CURRENT_USER"));
     }
 }
@@ -363,8 +362,13 @@ static void lock(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms)
     add_decoy(x); /* for a front of an earlier release; impossible under the lock */
     dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1, wait_timeout = %u",
                 silence_ms / 1000);
-    dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR LOCK TABLES \"%s\" WRITE",
-                wait_ms / 1000, wait_ms % 1000, x->id->name);
+    const char *take = admin_fill(x, "LOCK TABLES \"{shard}\" WRITE");
+    /* The timer is safe only on a table in use: see adapters/sql_server/README.md. */
+    if (dr_sql_ok(&x->sql) && dr_sql_exec(&x->sql, "%s NOWAIT", take) != DR_OK &&
+        dr_sql_forgive(&x->sql, DR_BUSY)) {
+        dr_sql_exec(&x->sql, "SET STATEMENT max_statement_time = %u.%03u FOR %s", wait_ms / 1000,
+                    wait_ms % 1000, take);
+    }
 }
 
 static void unlock(struct admin_script *x)

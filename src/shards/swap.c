@@ -282,8 +282,11 @@ static void lock_mariadb(struct exchange *e)
     dr_sql_exec(&x->sql, "SET SESSION wait_timeout = %u", (SILENCE_MS + ms) / 1000);
     if (e->swap->is_to_plain) { /* or Spider would lock the shards as well */
         dr_sql_exec(&x->sql, "SET SESSION spider_local_lock_table = 1");
+    } else { /* the timer below must not end while the server parses triggers for the alias */
+        (void)admin_query(x, admin_fill(x, "SELECT 1 FROM \"{shard}\" a, \"{shard}\" b LIMIT 0"));
     }
-    for (dr_mono_ms until = dr_mono_now() + ms; dr_sql_ok(&x->sql) && dr_mono_now() < until;) {
+    const dr_mono_ms until = dr_mono_now() + ms;
+    for (bool may_look = dr_sql_ok(&x->sql); may_look; may_look = dr_mono_now() < until) {
         dr_sql_exec(&x->sql, "%s NOWAIT", lock);
         if (!dr_sql_forgive(&x->sql, DR_BUSY)) {
             return;
@@ -308,11 +311,9 @@ static void hand_over_counter(struct exchange *e)
     digits += strlen(before);
     struct admin_script to =
         admin_begin(w->is_to_plain ? w->store : w->model, NULL, e->lock.sql.err);
-    dr_sql_exec(
-        &to.sql,
-        "SET STATEMENT max_statement_time = %u.%03u FOR ALTER TABLE \"%s\" AUTO_INCREMENT = %.*s",
-        w->id.lock_ms / 1000, w->id.lock_ms % 1000, w->is_to_plain ? e->coming : w->model_name,
-        (int)strspn(digits, "0123456789"), digits);
+    dr_sql_exec(&to.sql, "ALTER TABLE \"%s\" WAIT %u AUTO_INCREMENT = %.*s",
+                w->is_to_plain ? e->coming : w->model_name, (w->id.lock_ms + 999) / 1000,
+                (int)strspn(digits, "0123456789"), digits);
     e->lock.sql.rc = admin_end(&to);
 }
 
@@ -354,13 +355,11 @@ static void rename_mariadb(struct exchange *e)
     const char *connection = admin_text(x, "SELECT CONNECTION_ID()");
     const char *second =
         e->coming == NULL ? "" : dr_sql_format(&x->sql, ", \"%s\" TO \"%s\"", e->coming, name);
-    uint32_t ms = 2 * x->id->lock_ms;
-    struct renaming r = {
-        .script = x,
-        .statement = dr_sql_format(
-            &x->sql,
-            "SET STATEMENT max_statement_time = %u.%03u FOR RENAME TABLE \"%s\" TO \"%s\"%s",
-            ms / 1000, ms % 1000, name, e->leaving, second)};
+    const uint32_t wait_s = (2 * x->id->lock_ms + 999) / 1000;
+    struct renaming r = {.script = x,
+                         .statement =
+                             dr_sql_format(&x->sql, "RENAME TABLE \"%s\" WAIT %u TO \"%s\"%s", name,
+                                           wait_s, e->leaving, second)};
     pthread_t thread;
     if (!dr_sql_ok(&x->sql) || pthread_create(&thread, NULL, rename_main, &r) != 0) {
         e->lock.sql.rc = dr_fail(e->lock.sql.err, DR_BUSY, "the rename could not be started");

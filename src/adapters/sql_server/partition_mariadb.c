@@ -266,9 +266,12 @@ static void lock(struct dr_partition *p, const char *table, const char *other)
                           "@drover_row_wait = @@innodb_lock_wait_timeout, "
                           "innodb_lock_wait_timeout = 1");
     }
-    dr_sql_run(&p->x, "%sLOCK TABLES %s WRITE%s",
-               p->store->info->is_mysql ? "" : "SET STATEMENT max_statement_time = 0.2 FOR ", table,
-               other == NULL ? "" : dr_sql_format(&p->x, ", %s WRITE", other));
+    const char *all = other == NULL ? table : dr_sql_format(&p->x, "%s WRITE, %s", table, other);
+    const bool has_timer = dr_sql_ok(&p->x) && !p->store->info->is_mysql;
+    dr_sql_run(&p->x, "LOCK TABLES %s WRITE%s", all, has_timer ? " NOWAIT" : "");
+    if (has_timer && dr_sql_forgive(&p->x, DR_BUSY)) {
+        dr_sql_run(&p->x, "SET STATEMENT max_statement_time = 0.2 FOR LOCK TABLES %s WRITE", all);
+    }
 }
 
 /* The server computes the generated columns of copied rows again, in the session's zone. */

@@ -246,9 +246,9 @@ static void forget_made(struct dr_sqldb *db, const char *table, enum sql_shard_t
 static enum dr_code lock_table(struct dr_sql_script *x, const char *place,
                                enum sql_shard_trigger what, uint32_t wait_ms)
 {
-    const bool may_look = what == SQL_SHARD_CAPTURE && !x->info->is_mysql;
-    const dr_mono_ms until = dr_mono_now() + (wait_ms < LOOK_MS_MAX ? wait_ms : LOOK_MS_MAX);
-    while (may_look && dr_mono_now() < until) {
+    const uint32_t look_ms = what == SQL_SHARD_CAPTURE ? LOOK_MS_MAX : 0;
+    const dr_mono_ms until = dr_mono_now() + (wait_ms < look_ms ? wait_ms : look_ms);
+    for (bool may_look = !x->info->is_mysql; may_look; may_look = dr_mono_now() < until) {
         dr_sql_exec(x, "LOCK TABLES %s WRITE NOWAIT", place);
         if (!dr_sql_forgive(x, DR_BUSY)) {
             return x->rc;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Where a shard's tables are, and how long their locks are waited for. */
 #include "adapters/sql_server/shard_private.h"
+#include "base/words.h"
 
 const char *sql_shard_place(struct dr_sql_script *x, const char *prefix, const char *name)
 {
@@ -15,7 +16,8 @@ uint32_t sql_shard_lock_ms(const struct dr_shard_id *id)
 enum dr_code sql_shard_exec_within(struct dr_sql_script *x, uint32_t wait_ms, const char *statement)
 {
     const uint32_t ms = wait_ms == 0 ? 1 : wait_ms;
-    if (!x->info->is_mysql) {
+    const bool is_ddl = dr_starts_with(statement, "ALTER ") || dr_starts_with(statement, "RENAME ");
+    if (!x->info->is_mysql && !is_ddl) { /* README.md says why DDL gets no timer */
         return dr_sql_exec(x, "SET STATEMENT max_statement_time = %u.%03u FOR %s", ms / 1000,
                            ms % 1000, statement);
     }
