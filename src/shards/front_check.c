@@ -24,9 +24,10 @@ const json_t *admin_facts(struct admin_script *x, const char *table)
                      : admin_replace(x, mariadb_facts_sql, "{settings}", mariadb_settings_sql);
     query = admin_replace(x, query, "{powerless}", mariadb_powerless_sql);
     const json_t *lines = admin_query(x, admin_replace(x, query, "{shard}", table));
-    json_t *facts = admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
-                                            "columns", "rules", "key", "hash", "numbered", "flaws",
-                                            "loose", "settings", "outdated", "places"));
+    json_t *facts =
+        admin_keep(x, json_pack("{s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[],s:[]}",
+                                "columns", "rules", "key", "hash", "numbered", "flaws", "loose",
+                                "settings", "outdated", "places", "broken"));
     for (size_t i = 0; dr_sql_ok(&x->sql) && i < json_array_size(lines); i++) {
         const char *line = admin_at(lines, i);
         const size_t bytes = strcspn(line, " ");
