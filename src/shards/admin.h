@@ -95,7 +95,11 @@ DR_MUST enum dr_code dr_front_exists(struct dr_store *s, const struct dr_shard_i
  * dr_front_make and dr_front_point have run. Does not wait for the table's lock. */
 DR_MUST enum dr_code dr_front_is_stale(struct dr_store *s, const struct dr_shard_id *id, bool *out,
                                        struct dr_err *err);
-/* Moves the sequences of a PostgreSQL front past the numbers in its shards, and never back. */
+/* A text that a live front shares with its standbys; "" if the front is missing or stale. On
+ * MariaDB it tells only databases of different names apart. Release it with dr_free. */
+DR_MUST enum dr_code dr_front_lineage(struct dr_store *s, const struct dr_shard_id *id, char **out,
+                                      struct dr_err *err);
+/* Moves the sequences of a PostgreSQL front past the rows that they would soon collide with. */
 DR_MUST enum dr_code dr_front_advance_sequences(struct dr_store *s, const struct dr_shard_id *id,
                                                 struct dr_err *err);
 /* Leaves alone a table of that name that is not this front. Never touches rows. */
@@ -128,6 +132,7 @@ DR_MUST enum dr_code dr_front_start_counter(struct dr_store *s, const struct dr_
  *   flaws      why a front cannot carry the table
  *   loose      unique indexes without the shard key
  *   settings   what the server of a front lacks
+ *   broken     why the application cannot use the front
  *   outdated   what is wrong with a front that an earlier release made */
 DR_MUST enum dr_code dr_front_describe(struct dr_store *s, const char *table, json_t **out,
                                        struct dr_err *err);

@@ -203,6 +203,18 @@ enum dr_code dr_front_is_stale(struct dr_store *s, const struct dr_shard_id *id,
     return admin_end(&x);
 }
 
+enum dr_code dr_front_lineage(struct dr_store *s, const struct dr_shard_id *id, char **out,
+                              struct dr_err *err)
+{
+    struct admin_script x = admin_begin(s, id, err);
+    const char *query = x.sql.is_pg ? "SELECT oid || ' ' || '\"{shard}\"'::regclass::oid FROM "
+                                      "pg_database WHERE datname = current_database()"
+                                    : "SELECT DATABASE()";
+    const bool is_live = admin_is_stamped(&x) && !is_stale(&x);
+    *out = dr_strdup(is_live ? admin_at(admin_query(&x, admin_fill(&x, query)), 0) : "");
+    return admin_end(&x);
+}
+
 enum dr_code dr_front_drop(struct dr_store *s, const struct dr_front *f, struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, &f->id, err);

@@ -27,7 +27,7 @@
     "(pg_identify_object_as_address('pg_class'::regclass, mark, 2)).object_names[3] IS DISTINCT "  \
     "FROM (SELECT oid::text FROM pg_database WHERE datname = current_database())"
 
-enum { DEFAULT_PORT = 5432 };
+enum { DEFAULT_PORT = 5432, NUMBERS_AHEAD = 10000 };
 
 static void prepare(struct admin_script *x)
 {
@@ -231,7 +231,7 @@ static void make(struct admin_script *x, struct admin_script *model, struct admi
         dr_sql_exec(&x->sql, "%s", admin_closing(x, x->id->name, x->id->table));
     }
     declare_key(x, model);
-    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
+    dr_sql_exec(&x->sql, "%s", admin_replace(x, postgres_guard_sql, "{is_copy}", IS_COPY));
     admin_exec_all(x, admin_query(x, admin_fill(x, postgres_numbers_sql)));
     dr_sql_end(&x->sql);
 }
@@ -299,11 +299,16 @@ static void adopt_columns(struct admin_script *x, struct admin_script *model)
         x->sql.rc = rules == NULL ? dr_fail_text(x->sql.err) : model->sql.rc;
         return;
     }
+    const bool was_ok = dr_sql_ok(&x->sql);
     const char *query =
         admin_fill(x, admin_replace(x, postgres_restored_sql, "{columns}", postgres_columns_sql));
     query = admin_replace(x, query, "{rules}", dr_sql_literal(&x->sql, rules));
     admin_exec_all(
         x, admin_query(x, admin_replace(x, query, "{wanted}", dr_sql_literal(&x->sql, wanted))));
+    if (was_ok && !dr_sql_ok(&x->sql)) {
+        dr_wrap(x->sql.err, "give %s the columns of its shards with ALTER TABLE, and try again",
+                x->id->name);
+    }
 }
 
 /* Makes a stale front the live one. It takes one transaction, so that the application never meets a
@@ -344,7 +349,7 @@ static void update(struct admin_script *x, struct admin_script *model)
     admin_enforce_policies(x, x->id->name);
     admin_close_exposed(x);
     declare_key(x, model);
-    dr_sql_exec(&x->sql, "%s", postgres_guard_sql);
+    dr_sql_exec(&x->sql, "%s", admin_replace(x, postgres_guard_sql, "{is_copy}", IS_COPY));
     dr_sql_end(&x->sql);
 }
 
@@ -355,6 +360,7 @@ enum dr_code dr_front_advance_sequences(struct dr_store *s, const struct dr_shar
     if (x.sql.is_pg) {
         dr_sql_begin(&x.sql);
         dr_sql_exec(&x.sql, "SET LOCAL lock_timeout = '%ds'", ADMIN_UPDATE_WAIT_S);
+        dr_sql_exec(&x.sql, "SET LOCAL drover.reach = %d", NUMBERS_AHEAD);
         admin_exec_all(&x, admin_query(&x, admin_fill(&x, postgres_numbers_sql)));
         dr_sql_end(&x.sql);
     }

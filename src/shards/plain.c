@@ -156,7 +156,9 @@ enum dr_code dr_plain_check_free(struct dr_store *s, const char *name, struct dr
     struct admin_script x = admin_begin(s, NULL, err);
     if (json_array_size(admin_comment(&x, name)) > 0) {
         x.sql.rc = dr_fail(err, DR_EXISTS,
-                           "the name %s is needed, and a table has it; rename that one", name);
+                           "the name %s is needed, and a table has it; rename that one, or drop it "
+                           "if it is an old copy that came back with a dump",
+                           name);
     }
     return admin_end(&x);
 }

@@ -66,3 +66,6 @@ UNION ALL SELECT 'outdated writes with ctid, ONLY or a subquery can change the w
     AND 2 > (SELECT count(*) FROM pg_trigger WHERE tgrelid = t.oid AND tgname IN ('drover_key', 'drover_writes') AND tgenabled = 'A')
 UNION ALL SELECT 'outdated a restored copy of it could use the live shards' FROM t WHERE relkind = 'p'
     AND NOT EXISTS (SELECT FROM pg_trigger WHERE (tgrelid, tgname, tgenabled) = (t.oid, 'drover_mark', 'A'))
+UNION ALL SELECT 'broken its users need EXECUTE on ' || p.oid::regproc || ', which was revoked from PUBLIC'
+    FROM t JOIN pg_trigger g ON (tgrelid, tgname) = (t.oid, 'drover_mark') JOIN pg_depend ON (classid, objid) = (g.tableoid, g.oid)
+    JOIN pg_proc p ON (refclassid, refobjid) = (p.tableoid, p.oid) WHERE NOT has_function_privilege('public', p.oid, 'EXECUTE')

@@ -1,5 +1,5 @@
 -- Makes the database refuse changes to the columns, checks and indexes of its fronts, which would not
--- reach the shards. Only a superuser can do that.
+-- reach the shards. Only a superuser can do that. A stale copy may be changed.
 DO $guard$DECLARE
     old record;
 BEGIN
@@ -9,7 +9,7 @@ END IF;
 PERFORM pg_advisory_xact_lock(hashtext('drover_fronts'));
 SELECT evtfoid::regprocedure AS name, prosrc INTO old FROM pg_event_trigger JOIN pg_proc p ON p.oid = evtfoid
 WHERE evtname = 'drover_fronts_after';
-IF old.prosrc ~ 'obj_description' THEN -- an earlier release knew fronts by their comments
+IF old.prosrc !~ 'drover_mark' THEN -- of an earlier release
     EXECUTE format('DROP FUNCTION %s CASCADE', old.name);
 ELSIF FOUND THEN
     RETURN;
@@ -29,7 +29,9 @@ BEGIN
         ARRAY(SELECT oid FROM pg_constraint WHERE conrelid = t.oid AND contype = 'c' ORDER BY 1),
         ARRAY(SELECT indexrelid FROM pg_index WHERE indrelid = t.oid AND NOT indisprimary ORDER BY 1)))), '{}')
     INTO shapes FROM pg_partitioned_table JOIN pg_class t ON t.oid = partrelid
-    WHERE partstrat = 'h' AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND tgname = 'drover_key');
+    WHERE partstrat = 'h' AND EXISTS (SELECT FROM pg_trigger WHERE tgrelid = t.oid AND tgname = 'drover_key')
+    AND NOT EXISTS (SELECT FROM pg_trigger g JOIN pg_depend ON (classid, objid, refclassid, deptype) = (g.tableoid, g.oid, t.tableoid, 'n'),
+                    LATERAL (SELECT refobjid) m(mark) WHERE tgrelid = t.oid AND tgname = 'drover_mark' AND {is_copy});
     IF TG_EVENT = 'ddl_command_start' THEN
         PERFORM set_config('drover.shapes', shapes::text, true);
         RETURN;

@@ -19,7 +19,7 @@ BEGIN
             IF {is_copy} THEN
                 RAISE object_not_in_prerequisite_state USING
                     MESSAGE = '{table} is sharded, and this database is a copy of its front, so it may not use the live shards',
-                    HINT = 'If it replaces the front, run drover table node-up FRONT. At another address, run drover table node-failover FRONT --url URL.';
+                    HINT = 'For staging, replace it with an ordinary table. Only if the real front is lost, see drover table node-up in docs/guides/fronts.md.';
             END IF;
             RETURN false;
         END$$;

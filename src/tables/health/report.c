@@ -118,6 +118,11 @@ static void look_at_front(const struct dr_seen *seen, struct dr_table_health *h,
             break;
         }
     }
+    const char *broken = json_string_value(json_array_get(json_object_get(front, "broken"), 0));
+    if (broken != NULL) {
+        tell(h->missing, table, node,
+             json_sprintf("%s: run drover table node-up %s", broken, node));
+    }
     const char *outdated = json_string_value(json_array_get(json_object_get(front, "outdated"), 0));
     if (outdated != NULL) {
         tell(h->fronts, table, node,
@@ -163,6 +168,23 @@ static void look_at_node(const struct dr_seen *seen, struct dr_table_health *h, 
     }
 }
 
+/* The name of a front in use if none of them answers, or NULL. */
+static const char *lost_front(const struct dr_seen *seen, const json_t *nodes)
+{
+    const char *lost = NULL;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        const json_t *said = dr_record_find(seen->nodes, "url", dr_json_get_string(node, "url"));
+        if (dr_json_get_flag(node, "front") && !dr_json_get_flag(node, "down")) {
+            if (said == NULL || dr_json_get_flag(said, "answered")) {
+                return NULL;
+            }
+            lost = dr_json_get_string(node, "name");
+        }
+    }
+    return lost;
+}
+
 static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct dr_table_health *h,
                           const json_t *table)
 {
@@ -177,6 +199,10 @@ static void look_at_table(struct dr_queue *q, const struct dr_seen *seen, struct
     }
     for (size_t n = 0; is_steady && n < json_array_size(nodes); n++) {
         look_at_node(seen, h, table, json_array_get(nodes, n));
+    }
+    const char *lost = is_in_use ? lost_front(seen, nodes) : NULL;
+    if (lost != NULL) {
+        tell(h->missing, table, lost, json_string("no front of the table answers"));
     }
     look_at_lock(q, seen, h, table);
     for (size_t s = 0; is_in_use && seen->nodes != NULL && s < json_array_size(shards); s++) {

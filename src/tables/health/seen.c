@@ -12,6 +12,7 @@
 #include "base/words.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "shards/plain.h"
 #include "tables/health/health_private.h"
 
 enum { CLEANUPS_MAX = 256, NAME_BYTES = 256 };
@@ -198,6 +199,13 @@ static const char *why_orphan(const struct dr_seen *s, const json_t *node, const
     const json_t *shard = dr_record_shard(table, dr_json_get_string(record, "name"));
     if (strcmp(dr_json_get_string(record, "role"), "log") == 0) {
         return "a change log that no operation reads";
+    }
+    const struct dr_shard_id id = {.name = dr_json_get_string(record, "name"),
+                                   .table = dr_json_get_string(record, "table")};
+    if (dr_plain_is_named(&id)) { /* the application's name belongs to the front by now */
+        return strcmp(id.name, id.table) == 0
+                   ? NULL
+                   : "an old copy that came back with a dump; drop it by hand";
     }
     if (shard != NULL &&
         (is_placed(table, shard, url) || looks_like_holder(s, table, shard, node)) &&

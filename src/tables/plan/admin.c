@@ -2,6 +2,7 @@
 /* Plans the jobs that move no rows: exec, hold, adopt, node down, up and failover. Pure. */
 #include <string.h>
 
+#include "data/warning.h"
 #include "sql/text/sqltext.h"
 #include "tables/catalog/record.h"
 #include "tables/plan/manticore_private.h"
@@ -332,8 +333,14 @@ enum dr_code table_plan_for_node(struct dr_plan *plan, struct dr_err *err)
         rc = read_table(plan, json_array_get(tables, i), &p, err);
         uint32_t node = table_plan_find_node(&p, job->named);
         const json_t *nodes = json_object_get(json_array_get(tables, i), "nodes");
-        const bool is_stale =
-            dr_json_get_flag(dr_record_find(nodes, "name", job->named), "is_stale");
+        const json_t *named = dr_record_find(nodes, "name", job->named);
+        const bool is_stale = dr_json_get_flag(named, "is_stale");
+        if (dr_json_get_flag(named, "is_former_silent")) {
+            dr_warn(plan->warnings, DR_WARN_DATA_AT_RISK,
+                    "the former front does not answer; if it returns as a separate database, it "
+                    "can change the live rows until you run DROP TABLE %s there",
+                    p.table);
+        }
         if (rc == DR_OK && node != UINT32_MAX && job->what == DR_TABLE_NODE_FAILOVER) {
             rc = plan_failover(&p, node, is_stale, err);
         } else if (rc == DR_OK && node != UINT32_MAX && is_stale && !goes_down &&

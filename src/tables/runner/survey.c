@@ -152,6 +152,33 @@ static bool fails_over(const struct prober *p, const char *node)
     return p->is_failover && strcmp(node, p->named) == 0;
 }
 
+/* A former front that stayed live could still change the shards, and nobody would look after it. */
+static enum dr_code look_at_former(struct prober *p, struct dr_store *s,
+                                   const struct dr_shard_id *id, json_t *node, struct dr_err *err)
+{
+    const char *url = dr_record_node_url(p->record, p->named);
+    struct dr_store *former = NULL;
+    struct dr_err why = {0};
+    DR_AUTO(free) char *before = NULL;
+    DR_AUTO(free) char *after = NULL;
+    DR_TRY(dr_front_lineage(s, id, &after, err));
+    const bool answers = json_object_get(p->silent, url) == NULL &&
+                         dr_shard_open(url, &former, NULL, &why) == DR_OK &&
+                         dr_front_lineage(former, id, &before, &why) == DR_OK;
+    dr_store_close(former);
+    if (why.code == DR_UNREACHABLE) {
+        (void)json_object_set_new(p->silent, url, dr_show_text_json(why.msg));
+    }
+    p->is_refused = answers && before[0] != '\0' && strcmp(before, after) != 0;
+    if (p->is_refused) {
+        return dr_fail(err, DR_REFUSED,
+                       "the present front still works, and both would write the shards; to give it "
+                       "up, first run DROP TABLE %s there, which deletes no rows",
+                       p->table);
+    }
+    return answers ? DR_OK : dr_json_set(node, "is_former_silent", json_true(), err);
+}
+
 /* A change would build on the old columns and sequences of a stale front. */
 static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *node,
                                   struct dr_err *err)
@@ -160,6 +187,7 @@ static enum dr_code look_at_front(struct prober *p, struct dr_store *s, json_t *
         .name = p->table, .table = p->table, .owner = p->uuid, .operation = p->uuid};
     const char *name = dr_json_get_string(node, "name");
     bool is_stale = false;
+    DR_TRY(fails_over(p, name) ? look_at_former(p, s, &id, node, err) : DR_OK);
     DR_TRY(dr_front_is_stale(s, &id, &is_stale, err));
     p->is_refused =
         is_stale && !dr_record_lists(p->request, "remove", name) &&

@@ -4,7 +4,7 @@
 """Backups of a PostgreSQL front, made with PostgreSQL's own tools: test_table_backups.py BUILD [--long] [CASE...]
 
 A copy neither reads nor writes the live shards, a restored front is right after node-up, and the owner's dump keeps
-working. --long adds a second server, and a front whose account is not a superuser."""
+working. --long adds rarer restores, a second server, and an account that is not a superuser."""
 import contextlib
 import os
 import sys
@@ -84,12 +84,71 @@ def a_copy_is_shut_out_until_it_is_named_the_front(site):
     code, out = site.drover.run("sql", "purge", "--url", site.url("staging"), "--table", "users",
                                 "--where", "id < 5", *YES)
     must(code != 0 and "copy" in out, out)
+    failover = ("table", "node-failover", site.front, *YES, "--url")
+    site.drover.must(*failover, site.url("staging"), wanted=REFUSED, says="DROP TABLE users")
+    site.drover.must(*failover, site.url("shop") + "?connect_timeout=9")
     site.ask("ALTER DATABASE shop RENAME TO former", database="drover")
+    site.drover.must("health", wanted=UNHEALTHY, says="no front")
     must(site.rows("former") == rows, "the live rows have changed")
     site.insert(5, "former")
-    site.drover.must("table", "node-failover", site.front, "--url", site.url("staging"), *YES)
+    site.drover.must(*failover, site.url("staging"), says="former front does not answer")
     must(site.insert(1, "staging") == ("26", "26"), "numbers are repeated")
     site.drover.must("health")
+    site.drover.must(*failover, site.url("former"), wanted=REFUSED)
+    site.ask("DROP TABLE users", database="staging")
+    site.drover.must(*failover, site.url("former"))
+    must(site.insert(1, "former") == ("27", "27") and len(site.rows("former")) == 27, "the way back failed")
+
+
+def staging_gets_an_ordinary_table(site):
+    site.drover.must(*site.distribute("users"))
+    rows, dump = site.rows(), site.dump(site.url("shop"))
+    for url, options, code in ((site.url("staging"), (), 0), (site.owner_url("staging"), ("-O", "-x"), 1)):
+        site.renew("staging")
+        restore(dump, url, *options, code=code)
+        run_command(["psql", url, "-c", "ALTER SEQUENCE users_n_seq OWNED BY NONE; CREATE TABLE empty (LIKE users "
+                     "INCLUDING ALL); DROP TABLE users; ALTER TABLE empty RENAME TO users"])
+        found = site.ask("TRUNCATE users", "INSERT INTO users (v) VALUES (1) ON CONFLICT (id) DO NOTHING",
+                         "SELECT v FROM users", database="staging")
+        must(found == [("1",)] and site.rows() == rows, f"staging has {found}, or the live rows have changed")
+
+
+def node_up_mends_only_what_is_wrong(site):
+    by_hand = "INSERT INTO users (n) SELECT "
+    site.drover.must(*site.distribute("users"))
+    site.ask(by_hand + "2147483000", "REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC")
+    site.drover.must("health", wanted=UNHEALTHY, says="EXECUTE*node-up")
+    site.drover.must("table", "node-up", site.front, *YES)
+    must(site.insert(1) == ("22", "21"), "a sequence has jumped")
+    site.ask(by_hand + "generate_series(4000, 100000, 4000)")
+    site.drover.must("table", "node-up", site.front, *YES)
+    must(site.insert(1)[1] == "100001", "the sequence is not just past the rows ahead of it")
+    site.drover.must("health")
+
+
+def a_dump_of_the_grace_period_is_restored_after_a_rename(site):
+    op = kill_at(site, "fleet.plain.swap.done", *site.distribute("users"))
+    site.ask("CREATE VIEW faxes AS SELECT fax FROM users")
+    dump = site.dump(site.url("shop"))
+    site.drover.must("run", op, *YES)
+    site.drover.must("table", "exec", "users", "--do", "ALTER TABLE {shard} RENAME fax TO phone",
+                     "--undo", "ALTER TABLE {shard} RENAME phone TO fax", *YES)
+    site.renew("shop")
+    restore(dump, site.url("shop"))
+    code, out = site.drover.run("table", "node-up", site.front, *YES)
+    must(code != 0 and "ALTER TABLE" in out, out)
+    site.ask("ALTER TABLE users RENAME fax TO phone")
+    site.drover.must("quarantine", "retry", int(op) + 2, *YES)
+    site.drover.must("run", int(op) + 2, *YES)
+    must(len(site.ask("TABLE faxes")) == 20, "the view lacks rows")
+    must(fails(site.ask, "ALTER TABLE users RENAME phone TO fax").code == "0A000", "the live front has no guard")
+    site.ask("UPDATE drover_shards SET created_at = 1")
+    out = site.drover.must("cleanup", "--leftovers", *YES) + site.drover.must("health", says="users_dr_plain*old copy")
+    must(" users on " not in out and "name=users " not in out, out)
+    site.drover.must(*site.undistribute("users"), wanted=REFUSED, says="drop it")
+    site.ask("DROP TABLE users_dr_plain")
+    site.drover.must(*site.undistribute("users"))
+    must(len(site.rows()) == 20, "rows are missing")
 
 
 def a_lost_front_is_restored_from_an_old_dump(site):
@@ -101,6 +160,8 @@ def a_lost_front_is_restored_from_an_old_dump(site):
         site.drover.must("table", "exec", "users", "--do", "ALTER TABLE {shard} " + change,
                          "--undo", "ALTER TABLE {shard} ADD unused INT", *YES)
     site.drover.must("table", "rebalance", "users", "--remove", "n1", "--hold", "0s", *PATIENT, *YES)
+    left = site.ask("SELECT tablename FROM pg_tables WHERE schemaname = 'public'", database="n1")
+    must(not left, f"the removed node keeps {left}")
     site.drover.must("table", "reshard", "users", "--shards", 3, "--hold", "0s", *PATIENT, *YES)
     for url, code, number in ((site.url("shop"), 0, "31"), (site.owner_url("shop"), 1, "32")):
         rows = site.rows()
@@ -186,8 +247,9 @@ def an_ordinary_account_is_enough(site):
 
 
 SHORT = (a_copy_is_shut_out_until_it_is_named_the_front, a_lost_front_is_restored_from_an_old_dump,
-         the_owner_dumps_and_grants_throughout)
-LONG = (a_namesake_on_another_server_is_a_copy, an_ordinary_account_is_enough)
+         the_owner_dumps_and_grants_throughout, node_up_mends_only_what_is_wrong)
+LONG = (staging_gets_an_ordinary_table, a_dump_of_the_grace_period_is_restored_after_a_rename,
+        a_namesake_on_another_server_is_a_copy, an_ordinary_account_is_enough)
 
 
 def main():

@@ -12,7 +12,7 @@ import tempfile
 import paths  # noqa: F401
 from table_distribute_site import PATIENT, SERVERS, Site, start_server
 from table_steps import YES, fails
-from harness import BUILD, DONE, NAMES, UNHEALTHY, attempt, finish, is_chosen, must, run_command, run_in
+from harness import BUILD, DONE, NAMES, REFUSED, UNHEALTHY, attempt, finish, is_chosen, must, run_command, run_in
 
 STATEMENTS = ("SELECT * FROM bills", "SELECT count(*) FROM bills", "INSERT INTO bills (v) VALUES (7)",
               "REPLACE INTO bills (id, v) VALUES (1, 7)", "UPDATE bills SET v = 7", "DELETE FROM bills WHERE id = 1",
@@ -84,6 +84,11 @@ def a_copy_reaches_no_shard(shop):
     shop.server.crash()
     shop.server.again()
     shop.check_closed("staging")
+    failover = ("table", "node-failover", shop.front, *YES, "--url")
+    shop.drover.must(*failover, shop.url("staging"), wanted=REFUSED, says="DROP TABLE bills")
+    shop.drover.must(*failover, shop.url("shop") + "?connect_timeout=9")
+    ordinary = shop.ask("SHOW CREATE TABLE bills", database="staging")[0][1].split("ENGINE")[0]
+    shop.ask("DROP TABLE bills", ordinary, *STATEMENTS, database="staging")
     shop.write()
     shop.drover.must("health")
 
