@@ -136,16 +136,18 @@ static void forget_on_nodes(struct fleet *f, const json_t *entry)
     const struct dr_shard_id id = {.name = table, .table = table, .owner = uuid, .operation = uuid};
     DR_AUTO(json) json_t *record = NULL;
     const char *op = dr_json_get_string(entry, "op");
-    if ((strcmp(op, "table_remove") != 0 && strcmp(op, "table_release") != 0) ||
+    const bool is_gone = strcmp(op, "table_remove") == 0 || strcmp(op, "table_release") == 0;
+    if ((!is_gone && strcmp(op, "table_end") != 0) ||
         fleet_read_record(f, table, &record, NULL) != DR_OK ||
         strcmp(dr_json_get_string(record, "routing"), "front") != 0) {
         return;
     }
     for (size_t i = 0; i < dr_json_get_length(record, "nodes"); i++) {
-        const char *node =
-            dr_json_get_string(json_array_get(json_object_get(record, "nodes"), i), "name");
+        const json_t *one = json_array_get(json_object_get(record, "nodes"), i);
+        const char *node = dr_json_get_string(one, "name");
         struct dr_store *s = NULL;
-        if (!dr_record_is_down(record, node) && fleet_open_node(f, NULL, node, &s, NULL) == DR_OK) {
+        if ((is_gone || dr_json_get_flag(one, "leaving")) && !dr_record_is_down(record, node) &&
+            fleet_open_node(f, NULL, node, &s, NULL) == DR_OK) {
             (void)fleet_note(f, node, dr_shard_forget(s, &id, NULL));
             fleet_close_node(f, node); /* which remembers the claim */
         }
