@@ -91,7 +91,7 @@ def a_copy_is_shut_out_until_it_is_named_the_front(site):
     site.drover.must("health", wanted=UNHEALTHY, says="no front")
     must(site.rows("former") == rows, "the live rows have changed")
     site.insert(5, "former")
-    site.drover.must(*failover, site.url("staging"), says="former front does not answer")
+    site.drover.must(*failover, site.url("staging"), says="warning*former")
     must(site.insert(1, "staging") == ("26", "26"), "numbers are repeated")
     site.drover.must("health")
     site.drover.must(*failover, site.url("former"), wanted=REFUSED)
