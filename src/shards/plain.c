@@ -345,8 +345,8 @@ static void run_briefly(struct admin_script *x, const json_t *obstacle, const ch
         exec_as_written(
             x, obstacle,
             dr_sql_format(&x->sql,
-                          "SET STATEMENT max_statement_time = %u.%03u, foreign_key_checks = 0, %s",
-                          ms / 1000, ms % 1000, as_written(x, obstacle, statement)));
+                          "SET STATEMENT lock_wait_timeout = %u, foreign_key_checks = 0, %s",
+                          (ms + 999) / 1000, as_written(x, obstacle, statement)));
     }
 }
 

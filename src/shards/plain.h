@@ -45,7 +45,8 @@ DR_MUST enum dr_code dr_plain_definition(struct dr_store *s, const struct dr_sha
  * back. */
 DR_MUST enum dr_code dr_plain_check_node(struct dr_store *s, struct dr_store *front,
                                          const json_t *definition, struct dr_err *err);
-/* Removes accepted obstacles or brings them back. Writers wait for id->lock_ms at most. */
+/* Removes accepted obstacles or brings them back. Writers wait for id->lock_ms at most, which
+ * MariaDB rounds up to seconds: a max_statement_time can break a table with triggers. */
 DR_MUST enum dr_code dr_plain_attach(struct dr_store *s, const struct dr_shard_id *id,
                                      const json_t *obstacles, bool is_on, struct dr_err *err);
 /* Whether a rollback takes this obstacle along to the table that gets the name. */

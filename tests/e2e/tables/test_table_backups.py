@@ -14,7 +14,8 @@ import paths  # noqa: F401
 from table_apps import admin_url
 from table_distribute_site import DATABASES, PATIENT, Site, start_server
 from table_steps import YES, fails, kill_at, leave_held
-from harness import BUILD, IS_LONG, NAMES, REFUSED, UNHEALTHY, attempt, finish, is_chosen, must, run_command, run_in
+from harness import (BUILD, INPUT, IS_LONG, NAMES, REFUSED, UNHEALTHY, attempt, finish, is_chosen, must, run_command,
+                     run_in)
 
 IS_COPY = "55000"
 WAYS_IN = ("TABLE users", "SELECT v FROM users WHERE id = 1", "INSERT INTO users (v) VALUES (1)",
@@ -145,7 +146,7 @@ def a_dump_of_the_grace_period_is_restored_after_a_rename(site):
     site.ask("UPDATE drover_shards SET created_at = 1")
     out = site.drover.must("cleanup", "--leftovers", *YES) + site.drover.must("health", says="users_dr_plain*old copy")
     must(" users on " not in out and "name=users " not in out, out)
-    site.drover.must(*site.undistribute("users"), wanted=REFUSED, says="drop it")
+    site.drover.must(*site.undistribute("users"), wanted=INPUT, says="drop it")
     site.ask("DROP TABLE users_dr_plain")
     site.drover.must(*site.undistribute("users"))
     must(len(site.rows()) == 20, "rows are missing")
