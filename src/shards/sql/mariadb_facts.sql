@@ -36,7 +36,7 @@ UNION ALL SELECT 'outdated it lacks the triggers of this version, so statements 
 UNION ALL SELECT DISTINCT 'outdated sorting or grouping by an indexed column can repeat or lose rows' FROM t, i
     WHERE NON_UNIQUE AND INDEX_COMMENT <> 'drover: ordered'
 UNION ALL SELECT 'outdated a restored copy of it could use the live shards' FROM t WHERE NOT INSTR(TABLE_COMMENT, 'active_link_count')
-UNION ALL SELECT CONCAT('rules a trigger whose definer ', DEFINER, ' lacks TRIGGER or SELECT on the database, so run drover table node-up FRONT')
+UNION ALL SELECT CONCAT('broken the definer of its triggers, ', DEFINER, ', lacks TRIGGER or SELECT on the database')
     FROM t, information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = '{shard}' AND LEFT(TRIGGER_NAME, 7) = 'drover_' AND ({powerless})
 UNION ALL SELECT 'settings drover cannot tell whether it is a restored copy: grant its account SELECT on mysql.spider_tables' FROM t WHERE NOT EXISTS
     (SELECT 1 FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'spider_tables' AND INSTR(PRIVILEGES, 'select'))
