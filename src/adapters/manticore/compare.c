@@ -191,7 +191,7 @@ static enum dr_code read_both(struct compare *c, struct dr_err *err)
 static enum dr_code read_row(struct compare *c, int side, int64_t id, uint64_t *hash,
                              struct dr_err *err)
 {
-    struct row row[REPEATS_MAX];
+    struct row row[REPEATS_MAX] = {0};
     struct page page = {.row = row, .room = REPEATS_MAX};
     enum dr_code rc = manticore_ask_row(c->store[side], c->table, id, note_row, &page, err);
     *hash = 0;
