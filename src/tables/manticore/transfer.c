@@ -127,7 +127,12 @@ static enum dr_code choose_cluster(const struct transfer *t, struct site_name *o
     for (unsigned number = 0; number < CLUSTERS_PER_SET_MAX; number++) {
         enum dr_code rc = DR_OK;
         *out = name_of_set(t, number);
-        if (site_cluster(t->source, out->text) != NULL) {
+        const json_t *known = site_cluster(t->source, out->text);
+        if (site_has_status(known, "recovery-required") &&
+            dr_json_get_length(known, "tables") == 0) {
+            continue; /* no recovery sees it, and the operation's last step deletes it */
+        }
+        if (known != NULL) {
             rc = site_need_quorum(t->site, t->source, out->text, err);
         }
         bool is_usable = is_free(t, out->text);
@@ -295,10 +300,27 @@ static enum dr_code send_while_read_only(const struct transfer *t, const char *c
     return DR_OK;
 }
 
+/* A recovery repairs only holders, so a spare that has failed to rejoin is still in its cluster. */
+static enum dr_code drop_failed_spares(const struct transfer *t, struct site_node *n,
+                                       struct dr_err *err)
+{
+    for (size_t i = 0; n != t->source && i < json_array_size(t->shards); i++) {
+        const size_t shard = site_number_at(t->shards, i);
+        if (site_has_status(site_cluster(n, site_cluster_of(t->site, n, shard).text),
+                            "recovery-required")) {
+            DR_TRY(site_drop_spare(t->site, n, shard, err));
+        }
+    }
+    return DR_OK;
+}
+
 static enum dr_code spread(const struct transfer *t, struct dr_err *err)
 {
     struct site_name cluster = {""};
     bool is_read_only = false;
+    for (uint32_t i = 0; i < t->members->count; i++) {
+        DR_TRY(drop_failed_spares(t, t->members->node[i], err));
+    }
     DR_TRY(choose_cluster(t, &cluster, err));
     if (has_updates(t->site)) {
         DR_TRY(may_lock(t, &is_read_only, err));

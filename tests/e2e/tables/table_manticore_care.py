@@ -404,6 +404,21 @@ def node_down_in_a_hold(case, rf):
     case.check_all(skip=(4,))
 
 
+def failed_rejoin_in_a_hold(case, rf, number):
+    """The node also fails to start the clusters in which it holds nothing, and the rollback needs those."""
+    run = hold_a_move(case, rf)
+    run.terminate()
+    case.drover.finish(run)
+    node = case.node(number)
+    until_older(case.nodes.all)
+    node.stop()
+    node.start_without([other for other in case.nodes.all if other is not node])
+    case.until(lambda: case.drover.run("health", "--recover")[0] == DONE)
+    case.drover.must("rollback", 2, *YES)
+    take_aside(case)
+    case.check_all()
+
+
 def drop_with_a_node_down(case):
     case.create(2, 2, (1, 2)).fill()
     case.node(2).die()
@@ -496,6 +511,8 @@ CASES |= {run.__name__.replace("_", " "): run for run in (
     outdated_survivor, source_lost_in_a_move, copied_folder, comparison_is_linear, large_ids_are_compared,
     power_loss_after_a_crash, node_still_catching_up, failed_rejoin, recovery_killed_again_and_again,
     both_copies_took_writes, doubled_copy, counts_agree_under_writes, exec_after_a_restart)}
+CASES |= {f"n{number} fails to rejoin in a hold rf {rf}": partial(failed_rejoin_in_a_hold, rf=rf, number=number)
+          for rf, number in ((1, 1), (1, 4), (2, 1), (2, 2), (2, 4))}
 CASES |= {"failed rejoin without stored text": partial(failed_rejoin, is_crash=False, more_columns=", b text indexed"),
           "exec after a restart and an update": partial(exec_after_a_restart, is_updated=True),
           "stray write": partial(stray_write, has_daemon=False),

@@ -132,9 +132,9 @@ class Life:
             self.drover.finish(run)
         self.write()
         if self.random.random() < 0.5:
-            node = self.random.choice(self.members())
+            node, *others = self.random.sample(members := self.members(), len(members))
             node.stop()
-            node.start()
+            node.start_without(self.random.choice((others, [])))
             self.recover()
         self.drover.must("rollback", op, *YES)
 
