@@ -22,6 +22,7 @@ def new_cluster(name, path):
             "conf": 0, "replicated": 0, "done": [], "misses": {}}
 
 
+LOCAL = ("ram_file", "repeated")  # of a table: these travel only with its files
 KEPT = ("name", "path", "tables", "nodes_set", "view", "last", "seqno", "uuid")
 
 
@@ -577,8 +578,8 @@ class Clusters:
                     raise SqlError("table '%s' is already part of cluster '%s'" % (table, other))
             for table, content in m["tables"].items():
                 if table in c["tables"]:  # a member that returns gets only the writes that it missed
-                    own = {key: value for key, value in self.node.tables[table].items() if key == "ram_file"}
-                    self.node.put_table(table, content | own)
+                    own = {key: value for key, value in self.node.tables[table].items() if key in LOCAL}
+                    self.node.put_table(table, {k: v for k, v in content.items() if k not in LOCAL} | own)
                 else:
                     self.node.receive_table(table, content)
             c["tables"], c["nodes_set"] = list(m["tables"]), m["nodes_set"]

@@ -8,13 +8,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "base/str.h"
 #include "base/words.h"
 #include "tables/manticore/site_private.h"
 
 enum { UPTIME_ERROR_MS = 2000 }; /* two nodes, which count whole seconds */
 
 /* Why one copy may replace another, from weak to strong. */
-enum evidence { NONE, IS_LIKELY, IS_IN_USE_ALONE, HAS_ALL_WRITES };
+enum evidence { NONE, NEVER_RESTARTED, IS_IN_USE_ALONE, HAS_ALL_WRITES };
 
 struct copy {
     struct site_node *node;
@@ -57,6 +59,19 @@ static bool is_in_use_alone(const struct choice *c, const struct site_node *n)
     return routed.count == 1 && routed.node[0] == n && others == 0;
 }
 
+static json_int_t uptime_ms_of(const struct copy *c)
+{
+    return (json_int_t)dr_mono_now() - c->started_at;
+}
+
+/* Since the node got the table. */
+static bool has_never_restarted(const struct choice *c, const struct copy *copy)
+{
+    int64_t since = 0;
+    return dr_parse_i64(site_noted(c->site, copy->node, "since"), &since) &&
+           dr_wall_now() - since <= uptime_ms_of(copy) + UPTIME_ERROR_MS / 2;
+}
+
 static enum evidence evidence_of(const struct choice *c, size_t winner, size_t loser)
 {
     const struct copy *ours = &c->copy[winner], *theirs = &c->copy[loser];
@@ -73,9 +88,10 @@ static enum evidence evidence_of(const struct choice *c, size_t winner, size_t l
     if (is_in_use_alone(c, ours->node) && !is_in_use_alone(c, theirs->node)) {
         return IS_IN_USE_ALONE;
     }
-    /* A rejoin can bring old rows back, but takes none away. A person may know better. */
-    return replicates && has_outlived && ours->rows < theirs->rows && c->keep[0] == '\0' ? IS_LIKELY
-                                                                                         : NONE;
+    /* Any restart can add rows to a copy or lose some, so the older node is not always right. */
+    return replicates && has_outlived && has_never_restarted(c, ours) && c->keep[0] == '\0'
+               ? NEVER_RESTARTED
+               : NONE;
 }
 
 static enum evidence weakest_evidence(const struct choice *c, size_t winner)
@@ -135,9 +151,14 @@ static enum dr_code read_copies(struct choice *c, bool *any_differs_out, struct 
     return DR_OK;
 }
 
-static const char *activity_of(const struct copy *c)
+static struct site_name describe(const struct copy *c)
 {
-    return dr_json_get_flag(c->cluster, "took_writes") ? " (has taken writes since its start)" : "";
+    struct site_name out;
+    char uptime[32];
+    (void)snprintf(out.text, sizeof out.text, "%lld rows, up for %s%s", c->rows,
+                   dr_human_ms((uint64_t)uptime_ms_of(c), uptime, sizeof uptime),
+                   dr_json_get_flag(c->cluster, "took_writes") ? ", has taken writes" : "");
+    return out;
 }
 
 static enum dr_code need_equal(const struct choice *c, const struct copy *a, const struct copy *b,
@@ -152,11 +173,10 @@ static enum dr_code need_equal(const struct choice *c, const struct copy *a, con
         return rc;
     }
     return dr_fail(err, rc,
-                   "the copies of %s differ: %lld rows on %s%s, %lld on %s%s. Name the node that "
-                   "went on serving: drover health --recover --keep NODE. If both did, --keep all "
+                   "the copies of %s differ on %s (%s) and %s (%s). Name the node that went on "
+                   "serving: drover health --recover --keep NODE. If they served apart, --keep all "
                    "merges them, which can bring deleted rows back",
-                   table.text, a->rows, a->node->name, activity_of(a), b->rows, b->node->name,
-                   activity_of(b));
+                   table.text, a->node->name, describe(a).text, b->node->name, describe(b).text);
 }
 
 enum dr_code site_choose_copy(struct manticore_site *s, size_t shard, const char *keep,

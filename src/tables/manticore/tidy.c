@@ -13,14 +13,29 @@
 
 enum { NOTICE_MS = 15000, NOTICE_STEP_MS = 200 }; /* Galera notices a death after about 6 s */
 
+static bool holds_any(const struct manticore_site *s, const struct site_node *n)
+{
+    bool holds = false;
+    for (size_t shard = 0; !holds && shard < s->shard_count; shard++) {
+        const struct site_set holders = site_holders(s, shard);
+        holds = site_set_has(&holders, n);
+    }
+    return holds;
+}
+
 enum dr_code site_claim(struct manticore_site *s, const struct dr_copies_command *c,
                         struct dr_err *err)
 {
     const char *const notes[][2] = {
         {"uuid", c->uuid}, {"catalog", s->identity.text}, {"columns", site_altered_columns(s)}};
+    DR_AUTO(free) char *now = dr_asprintf("%lld", (long long)dr_wall_now());
     for (size_t i = 0; i < s->node_count; i++) {
         for (size_t k = 0; s->node[i].facts != NULL && k < sizeof notes / sizeof notes[0]; k++) {
             DR_TRY(site_note(s, &s->node[i], notes[k][0], notes[k][1], err));
+        }
+        if (s->node[i].facts != NULL && site_noted(s, &s->node[i], "uuid")[0] == '\0' &&
+            (site_is_in_state(s, "making") || !holds_any(s, &s->node[i]))) {
+            DR_TRY(site_note(s, &s->node[i], "since", now, err));
         }
     }
     return !s->is_adopting && site_is_in_state(s, "changing") ? site_route(s, true, err) : DR_OK;
@@ -258,16 +273,6 @@ enum dr_code site_drop(struct manticore_site *s, const struct dr_copies_command 
     }
     enum dr_code rc = drop_copies(s, c, err);
     return rc == DR_CONFLICT ? DR_BUSY : rc; /* its cluster needs recovery first */
-}
-
-static bool holds_any(const struct manticore_site *s, const struct site_node *n)
-{
-    bool holds = false;
-    for (size_t shard = 0; !holds && shard < s->shard_count; shard++) {
-        const struct site_set holders = site_holders(s, shard);
-        holds = site_set_has(&holders, n);
-    }
-    return holds;
 }
 
 /* A last copy leaves its cluster, which is then deleted. The dead node finds no cluster when it

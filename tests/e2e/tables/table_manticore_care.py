@@ -189,11 +189,12 @@ def both_copies_took_writes(case):
     recover(case, aside={1: "base-1", 2: "base-2", 100: case.base.pop(100)})
 
 
-def doubled_copy(case):
+def doubled_copy(case, restarts_peer=False):
     """As Manticore's own transfer or an earlier release leaves it. It must not become the source of a move."""
     first, second = create_pair(case, shards=2)
     case.fill(9).check_all()
-    until_older([second])
+    age = second.uptime()
+    until(lambda: second.uptime() >= age + 4)
     first.stop()
     first.start()
     case.check_all()
@@ -203,7 +204,12 @@ def doubled_copy(case):
     case.until(lambda: first.count("system.users_s1") == 2 * len(rows))
     case.drover.must("health", wanted=UNHEALTHY, says="counts differ")
     case.drover.must(*case.rebalance_args(add=(3,), remove=(2,)), wanted=ROLLED_BACK, says="health --recover")
-    recover(case, aside=rows)
+    if restarts_peer:  # now the damaged copy's node is the older one
+        until_older([first])
+        second.stop()
+        second.start()
+        case.until(lambda: names(case.drover.must("health", "--recover", wanted=UNHEALTHY), "users_s1*--keep"))
+    recover(case, *("--keep", "n2") * restarts_peer, aside=rows)
 
 
 def counts_agree_under_writes(case):
@@ -513,7 +519,8 @@ CASES |= {run.__name__.replace("_", " "): run for run in (
     both_copies_took_writes, doubled_copy, counts_agree_under_writes, exec_after_a_restart)}
 CASES |= {f"n{number} fails to rejoin in a hold rf {rf}": partial(failed_rejoin_in_a_hold, rf=rf, number=number)
           for rf, number in ((1, 1), (1, 4), (2, 1), (2, 2), (2, 4))}
-CASES |= {"failed rejoin without stored text": partial(failed_rejoin, is_crash=False, more_columns=", b text indexed"),
+CASES |= {"doubled copy whose peer restarts": partial(doubled_copy, restarts_peer=True),
+          "failed rejoin without stored text": partial(failed_rejoin, is_crash=False, more_columns=", b text indexed"),
           "exec after a restart and an update": partial(exec_after_a_restart, is_updated=True),
           "stray write": partial(stray_write, has_daemon=False),
           "stray write under a daemon": partial(stray_write, has_daemon=True),

@@ -52,14 +52,14 @@ class Life:
                 until(lambda: node.ask(sql) is not None, 60, 0.02, sql, TROUBLE)
             counts[what] += len(statements)
 
-    def recover(self, survivors=()):
-        """Only after all nodes have stopped may drover ask who the `survivors` were."""
+    def recover(self, survivors, may_ask=False):
+        """drover may ask for the `survivors` only after all nodes have stopped, or about a copy that has rejoined."""
         def is_recovered():
             code, out = self.drover.run("health", "--recover")
             counts["copies found to differ"] += "counts differ" in out
             counts["shards repaired"] += out.count("done: replicated")
             if "--keep" in out:
-                must(survivors, f"it asks although a copy went on serving: {out[-900:]}")
+                must(may_ask or "counts differ" in out, f"it asks although a copy went on serving: {out[-900:]}")
                 counts["questions"] += 1
                 code, _ = self.drover.run("health", "--recover", "--keep", ",".join(node.name for node in survivors))
             return code == DONE
@@ -71,6 +71,9 @@ class Life:
         others = self.members()
         gone = others.pop(self.random.randrange(len(others)))
         until_older(others)
+        if self.rf == 1:  # Manticore loses rows in a crash after a merge of chunks, and no other copy has them
+            for table in gone.tables(True):
+                gone.ask(f"FLUSH RTINDEX {table}")
         gone.die() if is_crash else gone.stop()
 
         def goes_on():
@@ -82,18 +85,18 @@ class Life:
             self.write()
         return gone, others
 
-    def restart(self):
-        self.lose_a_node(False)[0].start()
-        self.recover()
+    def restart(self, is_crash=False):
+        gone, others = self.lose_a_node(is_crash)
+        gone.start()
+        self.recover(others)
 
     def crash(self):
-        self.lose_a_node(True)[0].start()
-        self.recover()
+        self.restart(is_crash=True)
 
     def failed_rejoin(self):
         gone, others = self.lose_a_node(self.random.random() < 0.5)
         gone.start_without(others)
-        self.recover()
+        self.recover(others)
 
     def outage(self):
         gone, others = self.lose_a_node(self.random.random() < 0.5)
@@ -104,7 +107,7 @@ class Life:
             nodes.sort(key=lambda node: node is not others[0])
         for node in nodes:
             node.start()
-        self.recover(others)
+        self.recover(others, may_ask=True)
 
     def move_args(self, hold):
         members = self.members()
@@ -133,9 +136,10 @@ class Life:
         self.write()
         if self.random.random() < 0.5:
             node, *others = self.random.sample(members := self.members(), len(members))
+            until_older(others)
             node.stop()
             node.start_without(self.random.choice((others, [])))
-            self.recover()
+            self.recover(others)
         self.drover.must("rollback", op, *YES)
 
     def move_rolled_back(self):
