@@ -384,6 +384,8 @@ class Node:
             self.may_commit.wait()
             return Result(affected=self.apply_write(s))
         affected = self.clusters.replicate(cluster, {"kind": "write", "statement": s})
+        if self.clusters.is_down:  # it has left, so the write may be on the other members only
+            raise SqlError("cluster '%s': transaction aborted" % cluster)
         self.clusters.all.get(cluster, {"replicated": 0})["replicated"] += 1
         return Result(affected=affected)
 
