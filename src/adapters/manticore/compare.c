@@ -224,7 +224,7 @@ static enum dr_code look_again(struct compare *c, struct doubt *d, bool *is_same
                        c->table, d->id,
                        d->theirs == 0 ? "missing on the second"
                        : d->ours == 0 ? "missing on the first"
-                                      : "different or repeated",
+                                      : "repeated or has other contents",
                        c->rows[0], c->store[0]->shown, c->rows[1], c->store[1]->shown);
     }
     return DR_OK;
