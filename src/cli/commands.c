@@ -182,6 +182,11 @@ static const struct dr_option tune_options[] = {
      .key = "tuning.fence_ms"},
     {0},
 };
+static const struct dr_option retry_options[] = {
+    {"outcome", "committed|not-committed", "what became of an update's batch, if drover asks",
+     .type = DR_OPT_TEXT},
+    {0},
+};
 static const struct dr_option steps_options[] = {
     {"status", "S", "only steps with this status, such as failed", .type = DR_OPT_TEXT},
     {"limit", "N", "at most N steps (default 100, 0 for all)", .type = DR_OPT_U64},
@@ -470,7 +475,7 @@ static const struct dr_command other_commands[] = {
     {"quarantine retry", "OP [STEP]", 1, 2, "retry quarantined steps",
      "Queues one step again, or all of the operation's. Continue with drover run OP or drover "
      "rollback OP.",
-     no_options, .action = dr_cli_quarantine_retry, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
+     retry_options, .action = dr_cli_quarantine_retry, .reach = {DR_WAY_SENT, DR_ROLE_OPERATE}},
     {"cleanup", "", 0, 0, "remove leftovers and old operations",
      "Removes what operations left in a database, such as temporary indexes, and then old "
      "operations whose archives are gone. Options such as --leftovers choose other parts "

@@ -8,6 +8,7 @@
 #include "cli/erasure_cmd.h"
 #include "engine/address/address.h"
 #include "engine/queue/neighbours.h"
+#include "engine/queue/outcome.h"
 #include "engine/step/cleanup.h"
 
 enum { CLEANUPS_MAX = 256, HOLDER_BYTES = 256 };
@@ -81,7 +82,8 @@ enum dr_code dr_cli_quarantine_retry(struct dr_cli *c, int *exit_out, struct dr_
     char holder[HOLDER_BYTES];
     DR_TRY(c->word_count > 1 ? dr_cli_id(c, 1, &step_id, err) : DR_OK);
     DR_TRY(dr_cli_op(c, &op, err));
-    DR_TRY(dr_queue_redrive(c->queue, op.id, step_id, c->who, &count, err));
+    DR_TRY(dr_queue_retry(c->queue, op.id, step_id, dr_args_text(c->args, "outcome", NULL), c->who,
+                          &count, err));
     if (count > 0 && !dr_queue_is_attended(c->queue, op.id, holder, sizeof holder)) {
         dr_cli_say_unowned(c, op.wish == DR_WISH_ROLLBACK ? "rollback" : "run", op.id);
     }

@@ -6,11 +6,12 @@
 
 #include "base/str.h"
 #include "engine/queue/db/queue_private.h"
+#include "engine/queue/outcome.h"
 
 struct redrive_work {
     int64_t op_id, step_id;
-    const char *by;
-    uint64_t count;
+    const char *by, *outcome;
+    uint64_t count, frame;
 };
 
 static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct dr_err *err)
@@ -59,11 +60,56 @@ static enum dr_code redrive_child(struct dr_queue *q, const struct dr_op *child,
                                                                           : DR_OK;
 }
 
+static enum dr_code run_ask(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
+{
+    static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, items) VALUES"
+                              "(?,?,?,'the outcome of a batch is unknown','outcome_asked',?,?)";
+    const struct redrive_work *w = job->arg;
+    return dr_q_run(&q->w, err, sql, "iisii", w->op_id, dr_queue_now(q), DR_BY_GUARD, w->step_id,
+                    (int64_t)w->frame);
+}
+
+enum dr_code dr_queue_ask_outcome(struct dr_queue *q, const struct dr_lease *l, uint64_t frame,
+                                  enum dr_commit *out, struct dr_err *err)
+{
+    static const char sql[] = "SELECT CASE mark WHEN 'committed' THEN 1 ELSE 0 END FROM audit WHERE"
+                              " op_id=? AND event='outcome_given' AND step_id=? AND items=?";
+    struct redrive_work w = {.op_id = l->op_id, .step_id = l->step_id, .frame = frame};
+    int64_t answer = 0;
+    DR_TRY(dr_q_int(&q->r, &answer, -1, err, sql, "iii", w.op_id, w.step_id, (int64_t)frame));
+    *out = answer < 0 ? DR_COMMIT_UNKNOWN : answer > 0 ? DR_COMMIT_DONE : DR_COMMIT_NOT_DONE;
+    return answer < 0 ? dr_q_commit(q, run_ask, &w, err) : DR_OK;
+}
+
+/* A question is open until its step is retried or asks again. */
+static enum dr_code give_outcome(struct dr_queue *q, const struct redrive_work *w,
+                                 struct dr_err *err)
+{
+    static const char sql[] =
+        "INSERT INTO audit(op_id, at, by, what, event, step_id, items, mark)"
+        " SELECT o.id, ?3, ?4, 'the outcome of the batch is given as ' || ?5, 'outcome_given',"
+        " s.id, a.items, ?5 FROM operations o JOIN audit a ON a.op_id=o.id JOIN steps s ON"
+        " s.id=a.step_id WHERE ?1 IN (o.id, o.parent_id) AND ?2 IN (0, s.id, o.parent_step) AND"
+        " a.event='outcome_asked' AND s.status IN (?6, ?7) AND NOT EXISTS(SELECT 1 FROM audit b"
+        " WHERE b.op_id=o.id AND b.id>a.id AND b.step_id IN (0, s.id) AND"
+        " b.event IN (a.event, 'retried'))";
+    uint64_t count = 0;
+    if (strcmp(w->outcome, "committed") != 0 && strcmp(w->outcome, "not-committed") != 0) {
+        return dr_fail(err, DR_INPUT, "the outcome must be committed or not-committed");
+    }
+    DR_TRY(dr_q_change(&q->w, &count, err, sql, "iiissii", w->op_id, w->step_id, dr_queue_now(q),
+                       w->by, w->outcome, (int64_t)DR_S_FAILED, (int64_t)DR_S_UNDO_FAILED));
+    const char *mistake = count == 0 ? "no batch is waiting for an outcome; retry without one"
+                                     : "several batches are waiting for an outcome; name one step";
+    return count == 1 ? DR_OK : dr_fail(err, DR_REFUSED, "%s", mistake);
+}
+
 static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
 {
     struct redrive_work *w = job->arg;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     DR_TRY(dr_q_read_op(&q->w, w->op_id, op, err));
+    DR_TRY(w->outcome != NULL ? give_outcome(q, w, err) : DR_OK);
     DR_TRY(redrive(q, w, err));
     if (op->has_children) {
         DR_TRY(dr_q_each_child(q, op->id, w->step_id, redrive_child, w, err));
@@ -77,7 +123,13 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
 enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
                               uint64_t *count_out, struct dr_err *err)
 {
-    struct redrive_work w = {.op_id = op_id, .step_id = step_id, .by = by};
+    return dr_queue_retry(q, op_id, step_id, NULL, by, count_out, err);
+}
+
+enum dr_code dr_queue_retry(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *outcome,
+                            const char *by, uint64_t *count_out, struct dr_err *err)
+{
+    struct redrive_work w = {.op_id = op_id, .step_id = step_id, .by = by, .outcome = outcome};
     enum dr_code rc = dr_q_commit(q, run_redrive, &w, err);
     *count_out = rc == DR_OK ? w.count : 0;
     return rc;
