@@ -11,6 +11,7 @@
     X(dr_sql_purge_kind)                                                                           \
     X(dr_sql_family_kind)                                                                          \
     X(dr_sql_mask_kind)                                                                            \
+    X(dr_sql_update_kind)                                                                          \
     X(dr_mongodb_drop_kind)                                                                        \
     X(dr_mongodb_purge_kind)                                                                       \
     X(dr_mongodb_mask_kind)                                                                        \

@@ -14,7 +14,7 @@
 
 enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_HASH + 1 };
 
-static const char *const kind_names[KINDS] = {"null", "text", "random", "hash"};
+static const char *const kind_names[] = {"null", "text", "random", "hash", "computed"};
 
 /* ---- reading ---- */
 
@@ -130,6 +130,13 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
     }
     qsort(out->mask, count, sizeof *out->mask, compare_names);
     return DR_OK;
+}
+
+bool dr_mask_is_update(const char *text)
+{
+    DR_AUTO(json) json_t *j = text == NULL ? NULL : json_loads(text, 0, NULL);
+    const char *first = json_string_value(json_object_iter_value(json_object_iter(j)));
+    return first != NULL && strcmp(first, kind_names[DR_MASK_COMPUTED]) == 0;
 }
 
 enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,

@@ -18,9 +18,11 @@ enum {
     DR_MASK_DIGITS = 17,     /* 82 bits */
     DR_MASK_DIGITS_MIN = 13, /* 63 bits: a random token in a short column */
     DR_MASK_KEY_ID_BYTES = 17,
+    DR_UPDATE_BYTES_MAX = 4 * 1024 * 1024, /* of a batch with more than one row */
 };
 
-enum dr_mask_kind { DR_MASK_NULL, DR_MASK_TEXT, DR_MASK_RANDOM, DR_MASK_HASH };
+/* Only an update has computed masks, and it has no others (sql/rows/update.h). */
+enum dr_mask_kind { DR_MASK_NULL, DR_MASK_TEXT, DR_MASK_RANDOM, DR_MASK_HASH, DR_MASK_COMPUTED };
 
 struct dr_mask {
     const char *name; /* of the column, or the dotted path of the field */
@@ -41,7 +43,8 @@ struct dr_mask_keys {
 /* Reads a job's "mask" into the arena. DR_INPUT names `path` and the column. */
 DR_MUST enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *a,
                                     struct dr_masks *out, struct dr_err *err);
-/* The text for dr_range.mask, in the arena; NULL if a text is not UTF-8. And back. */
+/* The text for dr_range.mask, in the arena; NULL if a text is not UTF-8. And back, unless it is an
+ * update's. */
 const char *dr_masks_text(const struct dr_masks *m, struct dr_arena *a);
 DR_MUST enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,
                                    struct dr_err *err);
@@ -49,6 +52,7 @@ DR_MUST enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct 
 DR_MUST enum dr_code dr_masks_add_option(json_t *masks, const char *text, struct dr_err *err);
 /* For people: email by hash, name by "erased". */
 void dr_masks_print(const struct dr_masks *m, struct dr_str *out);
+bool dr_mask_is_update(const char *text); /* of dr_range.mask; accepts NULL */
 bool dr_masks_have(const struct dr_masks *m, enum dr_mask_kind kind);
 
 static inline bool dr_mask_makes_token(const struct dr_mask *m)

@@ -183,6 +183,9 @@ struct dr_range {
      * values, and a restore takes the masks off. To a probe, a masked item is absent. */
     const char *mask;
     const struct dr_mask_keys *mask_keys; /* set by the step */
+    /* Set by the store during an update: the batch, whose keys it replaces with the changed rows.
+     */
+    struct dr_batch *updated;
     /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
      * as it will be then. After a failure it rolls back. */
     enum dr_code (*before_partial_commit)(void *arg, struct dr_err *err);
@@ -307,6 +310,7 @@ struct dr_undo_check {
     uint64_t rehearsed;           /* out: items that were erased and restored, and found equal */
     char obstacle[200];           /* out: why none was; "" if the store never rehearses */
     struct dr_warnings *warnings; /* for the plan, or NULL */
+    json_t *examples; /* gets an update's rows as {"key": TEXT, "before", "after"}; or NULL */
     char misfit[400]; /* out: why an item did not come back, if the range allows that; or "" */
 };
 
@@ -472,7 +476,10 @@ DR_MUST enum dr_code dr_store_erase(struct dr_store *s, const struct dr_range *r
 /* Erases all items from the cursor up to batch->after, or none. DR_OK with take->count 0: the store
  * has no such shortcut here, or the epoch has changed; scan and erase instead. DR_UNKNOWN when the
  * outcome was not seen. A store without transactions may erase a part before it fails: it then
- * returns DR_UNKNOWN with that part in take->count. */
+ * returns DR_UNKNOWN with that part in take->count.
+ *
+ * An update has no other way: after DR_OK the batch says where to go on even if it is empty, and
+ * DR_BUSY asks for a smaller one. */
 DR_MUST enum dr_code dr_store_take(struct dr_store *s, const struct dr_range *range,
                                    struct dr_take *take, struct dr_err *err);
 /* The items of another collection that go with the batch's, as chunks go with their file. The batch
@@ -487,7 +494,10 @@ DR_MUST enum dr_code dr_store_confirm(struct dr_store *s, struct dr_err *err);
 /* Call when a step is left before its end, since the handle may then be idle for long. Frees what
  * the server holds for the next scan. Accepts NULL. */
 void dr_store_rest(struct dr_store *s);
-/* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different. */
+/* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different.
+ *
+ * An update's batch is judged whole. Set is_proven if its commit was acknowledged. It is committed
+ * unless tally.is_undone, though without witnesses nothing shows that. DR_CONFLICT if unknown. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);

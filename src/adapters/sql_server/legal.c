@@ -46,9 +46,9 @@ enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_w
         return DR_OK;
     }
     dr_sqldb_set_watch(s->db, NULL, NULL);
-    return dr_sql_legal_watch(
-        s->db, &w->table->legal, w->table->described,
-        is_mask || w->spec.unmasked != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err);
+    return dr_sql_legal_watch(s->db, &w->table->legal, w->table->described,
+                              is_mask || w->spec.keeps_rows ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE,
+                              err);
 }
 
 enum dr_code sql_store_count_held(struct sql_store *s, const struct sql_store_walk *w,

@@ -12,7 +12,7 @@
  * must not be repeated level by level. */
 static bool can_check(const struct sql_store_walk *w, const struct sql_store_child *child)
 {
-    if (w->table->key_count == 0 || !child->is_readable || w->spec.unmasked != NULL) {
+    if (w->table->key_count == 0 || !child->is_readable || w->spec.keeps_rows) {
         return false;
     }
     if (w->spec.where == NULL) {
@@ -24,7 +24,7 @@ static bool can_check(const struct sql_store_walk *w, const struct sql_store_chi
 
 void sql_store_plan_references(struct sql_store_walk *w)
 {
-    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
+    for (uint32_t i = 0; !w->spec.keeps_rows && i < w->table->child_count; i++) {
         const struct sql_store_child *child = &w->table->child[i];
         bool is_checked = can_check(w, child);
         w->checks_references = w->checks_references || is_checked;
@@ -94,7 +94,7 @@ enum dr_code sql_store_survey_references(struct sql_store *s, const struct sql_s
         is_first = true;
         sql_store_add_selection(&q, w, &is_first);
     }
-    for (uint32_t i = 0; w->spec.unmasked == NULL && i < w->table->child_count; i++) {
+    for (uint32_t i = 0; !w->spec.keeps_rows && i < w->table->child_count; i++) {
         const struct sql_store_child *child = &w->table->child[i];
         warn_of_child(child, warnings);
         if (child->is_self || !can_check(w, child)) {

@@ -275,6 +275,9 @@ static enum dr_code mask_rows(struct sql_store_change *c, bool is_locked, struct
 enum dr_code sql_store_mask_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                  struct dr_err *err)
 {
+    if (c->range->updated != NULL) {
+        return sql_store_update_same(c, err);
+    }
     for (uint64_t i = 0; i < c->batch->count; i++) {
         c->batch->item[i].has_stayed = true;
     }

@@ -450,6 +450,11 @@ enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *
 enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err);
 enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err);
 
+/* ---- update.c ---- */
+/* Locks the rows of the batch that are still selected. DR_BUSY if one is in use. */
+enum dr_code sql_store_lock_all(struct sql_store_change *c, struct dr_err *err);
+enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *err);
+
 /* ---- restore.c, objects.c ---- */
 /* Decodes the batch for the loader. Release `b` also after a failure. */
 enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,

@@ -240,6 +240,7 @@ static enum dr_code report(const struct sql_store *s, const struct facts *f,
     out->plan = dr_arena_strdup(a, f->explained.plan[0] != '\0' ? f->explained.plan : "?");
     out->advice = f->advice.len > 0 ? dr_arena_strdup(a, f->advice.data) : NULL;
     out->is_unique = f->is_unique;
+    out->is_by_key = f->walk.is_by_key;
     out->uses_index = f->explained.uses_index;
     out->serves = f->serves;
     out->new_index =

@@ -354,10 +354,9 @@ static enum dr_code take_batch(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
-                            struct dr_err *err)
+static enum dr_code take_unread(struct sql_store *s, const struct dr_range *r, struct dr_take *take,
+                                struct dr_err *err)
 {
-    struct sql_store *s = impl;
     struct taking x = {.change = {.store = s, .range = r, .has_values = take->budget->with_values},
                        .take = take};
     struct sql_store_change *c = &x.change;
@@ -382,4 +381,45 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
     }
     sql_store_change_fini(c);
     return rc;
+}
+
+static enum dr_code update_scanned(struct taking *x, struct dr_err *err)
+{
+    struct sql_store_change *c = &x->change;
+    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, false, err)
+                           : sql_store_hold_definition(c, err));
+    DR_TRY(sql_store_lock_all(c, err));
+    DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
+    DR_TRY(sql_store_update_same(c, err));
+    return c->batch->count > 0 ? hand_over(x, err) : DR_OK;
+}
+
+/* The new values of an update are known only inside its transaction, so it takes what it scans. */
+static enum dr_code take_scanned(struct sql_store *s, const struct dr_range *r,
+                                 struct dr_take *take, struct dr_err *err)
+{
+    struct taking x = {.take = take};
+    struct dr_tally unused;
+    dr_batch_reset(take->batch);
+    DR_TRY(sql_store_scan(s, r, take->budget, take->from, take->batch, err));
+    take->batch->may_read_on = false;
+    enum dr_code rc = sql_store_change_init(&x.change, s, r, take->batch, &unused, err);
+    if (rc == DR_OK && take->batch->count > 0 && (rc = dr_sqldb_begin(s->db, err)) == DR_OK) {
+        sql_store_remember_table(s, r->collection);
+        rc = sql_store_end_change(&x.change, update_scanned(&x, err), err);
+    }
+    sql_store_change_fini(&x.change);
+    return rc;
+}
+
+enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
+                            struct dr_err *err)
+{
+    struct dr_range range = *r;
+    range.updated = dr_mask_is_update(r->mask) ? take->batch : NULL;
+    DR_TRY(take_unread(impl, &range, take, err));
+    /* A take that was begun early only tries the shortcut. */
+    return range.updated != NULL && take->count == 0 && take->after_reading == NULL
+               ? take_scanned(impl, &range, take, err)
+               : DR_OK;
 }

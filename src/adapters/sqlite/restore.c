@@ -58,6 +58,9 @@ enum dr_code sqlite_mask_rows(struct sqlite_store *s, struct sqlite_node *n,
                               const struct dr_range *r, const struct dr_batch *batch,
                               struct dr_err *err)
 {
+    if (r->updated != NULL) {
+        return sqlite_update_rows(s, n, r, err);
+    }
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
     DR_TRY(decode_batch(&b, s, n, r, batch, err));
     return dr_sql_mask_apply(&b, true, err);

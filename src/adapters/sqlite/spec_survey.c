@@ -197,7 +197,7 @@ static enum dr_code report(const struct evidence *e, struct dr_survey *survey, s
     out->key_index =
         e->walk.index != NULL ? dr_arena_strdup(e->arena, e->walk.index_name) : "PRIMARY KEY";
     out->plan = dr_arena_strdup(e->arena, e->plan[0] != '\0' ? e->plan : "?");
-    out->is_unique = e->walk.is_own_tree;
+    out->is_unique = out->is_by_key = e->walk.is_own_tree;
     out->uses_index = !e->has_sort;
     out->serves = e->serves;
     out->new_index = e->lacks_index ? dr_sql_advise_index(t, e->spec.where, e->arena) : NULL;
@@ -377,7 +377,7 @@ static enum dr_code survey_table(struct evidence *e, const char *spec, struct dr
     DR_TRY(gather(e, &r, err));
     DR_TRY(count_matches(e, &r, c, err));
     DR_TRY(choose_index(e, &r, c, err));
-    if (e->spec.unmasked == NULL) {
+    if (!e->spec.keeps_rows) {
         sqlite_plan_references(&e->walk, false, e->arena);
     }
     struct dr_sql_references *references = &survey->sql->references;

@@ -332,6 +332,13 @@ enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_
 enum dr_code sqlite_decode_format_1(struct sqlite_node *n, struct dr_sql_batch *b,
                                     struct dr_err *err);
 
+/* ---- update.c ---- */
+/* Updates the items of r->updated without has_stayed, inside a transaction. */
+enum dr_code sqlite_update_rows(struct sqlite_store *s, struct sqlite_node *n,
+                                const struct dr_range *r, struct dr_err *err);
+enum dr_code sqlite_take(void *impl, const struct dr_range *r, struct dr_take *take,
+                         struct dr_err *err);
+
 /* ---- change.c, layout.c, command.c ---- */
 /* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
 enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr_range *r,

@@ -196,6 +196,7 @@ static const struct dr_store_ops ops = {
     .count = sqlite_count,
     .scan = sqlite_scan,
     .erase = sqlite_erase,
+    .take = sqlite_take,
     .probe = sqlite_probe,
     .restore = sqlite_restore,
     .identify = identify,

@@ -35,6 +35,10 @@ static enum dr_code begin_erase(struct dr_step_run *run, struct dr_err *err)
     }
     dr_step_offer_parts(run);
     l->needs_probe = false;
+    if (run->is_update) {
+        run->ops = dr_step_ops_update();
+        return run->writer != NULL ? DR_OK : dr_fail(err, DR_REFUSED, "an update needs an archive");
+    }
     run->cursor.len = (uint32_t)l->mark.cursor_len;
     if (l->mark.cursor_len > 0) {
         memcpy(run->cursor.data, l->mark.cursor, l->mark.cursor_len);

@@ -143,8 +143,9 @@ enum dr_code dr_step_judge_range(struct dr_step_run *run, struct dr_archive_read
     DR_AUTO(json) json_t *context = json_loads(dr_archive_context(reader), 0, NULL);
     const bool has_verdicts = dr_json_get_flag(context, "verdicts");
     struct probing p = {run, reader};
-    const struct dr_step_doubt doubt = {run->env, run->lease, reader, run->writer, probe_frame, &p};
-    return has_verdicts ? dr_step_judge_frames(&doubt, err) : DR_OK;
+    const struct dr_step_doubt doubt = {run->env,    run->lease, reader,        run->writer,
+                                        probe_frame, &p,         run->is_update};
+    return has_verdicts || run->is_update ? dr_step_judge_frames(&doubt, err) : DR_OK;
 }
 
 enum dr_code dr_step_note_partial(struct dr_step_run *run, enum dr_remote_wait wait,
@@ -227,7 +228,8 @@ enum dr_code dr_step_open_writer(struct dr_step_run *run, struct dr_err *err)
         return DR_OK;
     }
     /* Even a first holder may find frames, if the queue has come back from a backup. */
-    enum dr_code rc = dr_step_resolve_open_frames(run, err);
+    enum dr_code rc =
+        run->is_update ? dr_step_resume_update(run, err) : dr_step_resolve_open_frames(run, err);
     if (run->lease->mark.archive_frames > known.frames) { /* the worker saves that mark next */
         dr_step_keep_notes(run, DR_REMOTE_PATIENTLY);
     }

@@ -56,7 +56,8 @@ enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err)
     if (undo != NULL && undo->choice != NULL && undo->choice->aim.is_copy) {
         range->mask = NULL; /* a copy gets the whole items */
     }
-    if (range->mask == NULL) {
+    run->is_update = dr_mask_is_update(range->mask);
+    if (range->mask == NULL || run->is_update) {
         return DR_OK;
     }
     struct dr_mask_keys *keys = dr_arena_alloc(run->arena, sizeof *keys);

@@ -30,7 +30,7 @@ enum leg_state {
 };
 
 /* One take. Its thread owns everything here while it is TAKING or DECIDED, and
- * all but the size and the end of the batch while it is CHANGING. */
+ * all but read_count and the end of the batch while it is CHANGING. */
 struct leg {
     struct relay *relay;
     enum leg_state state;
@@ -39,7 +39,7 @@ struct leg {
     bool is_connecting; /* its first take has no budget, and only reads the table's description */
     struct dr_range range;
     char *spec; /* of a slice, or NULL */
-    uint64_t slice;
+    uint64_t slice, read_count;
     struct dr_budget budget;
     struct dr_cursor from;
     struct dr_take take;
@@ -69,7 +69,9 @@ static void set_state(struct leg *l, enum leg_state state)
 
 static void note_read(void *arg)
 {
-    set_state(arg, LEG_CHANGING);
+    struct leg *l = arg;
+    l->read_count = l->take.batch->count;
+    set_state(l, LEG_CHANGING);
 }
 
 /* It holds locks, so it does not wait for longer than a batch may take. */
@@ -280,7 +282,7 @@ enum dr_code dr_relay_take(struct dr_step_run *run, struct dr_take *take, struct
             begin_next(run, take->budget, NULL, 0);
         } else if (take->budget->is_unbraked && await_state(l, LEG_CHANGING) == LEG_CHANGING) {
             const struct dr_batch *b = l->take.batch;
-            begin_next(run, take->budget, b->is_end ? NULL : &b->after, b->count);
+            begin_next(run, take->budget, b->is_end ? NULL : &b->after, l->read_count);
         }
         if (claim(l) && fits_turn(l, run, take)) {
             return give_turn(l, take, err);

@@ -44,6 +44,9 @@ static enum dr_code resolve_last_frames(struct dr_step_run *run, struct dr_err *
 {
     struct dr_progress_mark *m = &run->lease->mark;
     uint64_t frames = dr_archive_frame_count(run->reader);
+    if (run->is_update && dr_archive_summary(run->reader).damaged_frames == 0) {
+        dr_step_count_updated(run, run->reader);
+    }
     for (uint64_t n = m->archive_frames; m->undo_position == 0 && n < frames; n++) {
         const enum dr_code rc = dr_step_resolve_frame(run, run->reader, n, err);
         if (rc == DR_NOT_FOUND || rc == DR_CONFLICT || rc == DR_UNSUPPORTED || rc == DR_CORRUPT) {
@@ -176,7 +179,7 @@ static enum dr_code begin_restore(struct dr_step_run *run, struct dr_err *err)
     DR_TRY(dr_step_open_reader(run, &run->reader, err));
     if (choice != NULL) {
         aim_range(run);
-    } else {
+    } else if (!run->is_update) {
         DR_TRY(dr_step_reopen_frames(run->env, l, run->reader, err));
     }
     if (empties_history(run)) {

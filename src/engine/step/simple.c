@@ -71,7 +71,8 @@ static enum dr_code batch_verify(struct dr_step_run *run, const struct dr_budget
     bool is_end = true;
     DR_TRY(
         dr_layout_check(run->env->layout, run->env->session.store, &run->spec.range, false, err));
-    DR_TRY(count_some(run, budget, &rows, &is_end, err));
+    /* Updated rows may still match. */
+    DR_TRY(run->is_update ? DR_OK : count_some(run, budget, &rows, &is_end, err));
     if (!is_end) {
         return DR_OK;
     }

@@ -83,6 +83,7 @@ struct dr_step_run {
     struct dr_cursor cursor;
     struct passes passes;
     struct slices slices;
+    bool is_update, has_new_server;
     bool has_open_frame;        /* archived, outcome not known */
     bool is_commit_put_off;     /* until the bucket knows that the frame is partial */
     bool has_cleanup;           /* for the orphans of a batch with attached items */
@@ -92,6 +93,9 @@ struct dr_step_run {
     struct relay *relay;        /* NULL until takes may overlap */
     uint64_t item_bytes;        /* of the last batch; 0: not known */
     uint64_t group_items; /* an item and those attached to it, in the last batch; 0: none are */
+    /* update */
+    const char *server; /* the run of the server that has all earlier batches, or NULL */
+    uint64_t items_max; /* after a batch has met an obstacle; 0: no limit */
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
@@ -216,6 +220,14 @@ DR_MUST enum dr_code dr_move_take_restored(struct dr_step_run *run, uint64_t n,
 
 /* Completes a range that has masks. */
 DR_MUST enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err *err);
+
+/* --- update.c --- */
+
+const struct step_ops *dr_step_ops_update(void); /* for a run whose writer is open */
+/* Settles the frames in doubt, and sets the count and the position from the committed ones. */
+DR_MUST enum dr_code dr_step_resume_update(struct dr_step_run *run, struct dr_err *err);
+/* Sets the mark from the frames that are not known to have stayed. */
+void dr_step_count_updated(struct dr_step_run *run, const struct dr_archive_reader *reader);
 
 /* --- ahead.c: batches that are read and sent to a bucket before their turn --- */
 

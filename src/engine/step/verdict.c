@@ -40,6 +40,7 @@ static enum dr_code find_verdict(const struct dr_step_doubt *d, uint64_t n,
     struct dr_tally second = {0};
     enum dr_code rc = d->probe(d->arg, n, &first, err);
     if (rc == DR_OK && first.absent == 0) {
+        *out = first.is_undone && can_judge(d) ? DR_ARCHIVE_VOID : *out; /* an update */
         return DR_OK;
     }
     if (rc == DR_OK && has_survived(&first) && can_judge(d)) {
@@ -59,7 +60,7 @@ static enum dr_code save_verdict(const struct dr_step_doubt *d, uint64_t n,
         (d->env->undo == NULL || d->env->undo->restore.mode != DR_RESTORE_WRITE)) {
         return DR_OK;
     }
-    if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL) {
+    if (verdict == DR_ARCHIVE_VOID && d->env->queue != NULL && !d->is_update) {
         DR_TRY(dr_queue_note(
             d->env->queue, d->lease->op_id, DR_NOTE_WARNING,
             "most rows of an interrupted batch were still there, so it counts as not committed; "

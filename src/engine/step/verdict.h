@@ -12,6 +12,7 @@ struct dr_step_doubt {
     /* Probes the rows that frame `n` was to delete, and adds them to a zeroed tally. */
     enum dr_code (*probe)(void *arg, uint64_t n, struct dr_tally *tally, struct dr_err *err);
     void *arg;
+    bool is_update;
 };
 /* Gives a verdict on each frame in doubt that has a missing row. Call it before any row is put
  * back. The verdicts are durable, except in a dry run. Blocks. */

@@ -7,6 +7,7 @@
 #include "base/fault.h"
 #include "data/consent.h"
 #include "sql/rows/mask.h"
+#include "sql/rows/update.h"
 #include "sql/walk/undo_check.h"
 
 enum { BLOCK_BYTES = 64 * 1024 };
@@ -288,6 +289,9 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
 {
     const struct dr_sql_load load = {.waits_for_writers = b->range->is_moved};
     *tally_out = (struct dr_tally){0};
+    if (dr_mask_is_update(b->range->mask)) {
+        return dr_sql_update_probe(b, tally_out, err);
+    }
     DR_TRY(run_loader(b, load, true, err));
     for (uint64_t i = 0; i < b->batch->count; i++) {
         const struct dr_sql_row *row = &b->row[i];
@@ -313,10 +317,11 @@ enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
 enum dr_code dr_sql_batch_read_first(dr_sql_scan_fn scan, void *impl, struct dr_range *range,
                                      struct dr_batch *batch, struct dr_err *err)
 {
+    range->updated = dr_mask_is_update(range->mask) ? batch : NULL;
     const struct dr_budget budget = {.items_max = REHEARSED_ROWS,
                                      .bytes_max = REHEARSED_BYTES,
                                      .ms_max = REHEARSAL_SCAN_MS,
-                                     .with_values = true,
+                                     .with_values = range->updated == NULL,
                                      .is_check = true};
     const enum dr_code rc = scan(impl, range, &budget, NULL, batch, err);
     if (rc != DR_NOT_FOUND || range->access != DR_BY_INDEX) {
@@ -346,6 +351,7 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
+    dr_sql_update_show(b, b->range->updated != NULL ? check->examples : NULL);
     for (uint64_t i = 0; i < batch->count; i++) {
         b->row[i].outcome = batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
         b->row[i].twins = DR_TWINS_ABSENT;

@@ -66,9 +66,28 @@ static void fit_masks(struct masking *m, const struct dr_masks *masks)
         if (pair == t->pair_count) {
             t->obstacle = dr_sql_format(&m->run.x, "it has no column %s", masks->mask[i].name);
         } else if (fit_column(m, pair, false)) {
-            m->column[m->count++] = (struct masked_column){&masks->mask[i], pair};
+            m->column[m->count++] =
+                (struct masked_column){&masks->mask[i], pair, shape->column_count + i,
+                                       json_object_get(json_object_get(m->batch->schema, "mask"),
+                                                       masks->mask[i].name) == NULL};
         }
     }
+}
+
+/* An update has a mask for each of the last columns, which hold its new values. */
+static enum dr_code read_masks(struct masking *m, struct dr_masks *out)
+{
+    if (!m->is_update) {
+        return dr_masks_read(m->batch->range->mask, m->run.x.arena, out, &m->run.err);
+    }
+    out->mask = dr_arena_alloc(m->run.x.arena, (m->shape.column_count + 1) * sizeof *out->mask);
+    for (uint32_t i = 0; i < m->shape.column_count; i++) {
+        const char *name = sql_update_old_name(m->batch, i);
+        out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
+        out->count += name != NULL;
+    }
+    m->shape.column_count -= out->count;
+    return DR_OK;
 }
 
 static void make_row(struct masking *m, uint64_t i)
@@ -98,14 +117,16 @@ static struct sql_list begin(struct masking *m, struct dr_sql_batch *b, bool is_
                           .batch = b,
                           .options = {.fit = restore == NULL ? NULL : restore->fit},
                           .load = {.part = &m->part, .part_count = 1, .restore = &m->options},
-                          .part = {.shape = &b->shape},
+                          .part = {.shape = &m->shape},
+                          .shape = b->shape,
+                          .is_update = dr_mask_is_update(b->range->mask),
                           .is_undo = is_undo,
                           .has_same_key = dr_mask_has_same_key(b->range, b->batch)};
     sql_rows_run_init(r, b->loader, &m->load);
     sql_rows_begin_call(b->loader);
     r->target = &m->target;
     if (sql_rows_ok(r)) {
-        r->x.rc = dr_masks_read(b->range->mask, r->x.arena, &masks, &r->err);
+        r->x.rc = read_masks(m, &masks);
         sql_rows_fit(r, &m->target, has_rows && is_undo);
     }
     if (sql_rows_ok(r) && m->target.table != NULL) {
@@ -247,8 +268,11 @@ static enum cell_state judge_cell(struct masking *m, struct sql_item *item, uint
     const struct masked_cell *cell = &sql_mask_row(item)->cell[column];
     const struct sql_pair *p = &m->target.pair[c->pair];
     if (sql_rows_is_equal(&m->run, p, &item->value[c->pair], &cell->now) ||
-        !is_replaced(m, item, c)) {
+        (!m->is_update && !is_replaced(m, item, c))) {
         return CELL_ORIGINAL;
+    }
+    if (m->is_update) {
+        return CELL_OVERWRITTEN; /* only a rehearsal asks, after its undo */
     }
     if (cell->now.type == DR_V_NULL || c->mask->kind == DR_MASK_NULL) {
         return cell->now.type == DR_V_NULL && c->mask->kind == DR_MASK_NULL ? CELL_MASKED
@@ -375,7 +399,60 @@ enum dr_code dr_sql_mask_look(struct dr_sql_batch *b, struct dr_err *err)
     return finish(&m, err);
 }
 
+/* Sets `wanted` for the undo. A stamp says nothing about the other columns, and stays if the
+ * application has moved it. */
+static enum sql_update_state judge_update(struct masking *m, struct sql_item *item)
+{
+    bool is_new = item->found == 1, is_old = is_new, was_equal = true;
+    for (uint32_t i = 0; i < m->count; i++) {
+        const struct masked_column *c = &m->column[i];
+        const struct sql_pair *p = &m->target.pair[c->pair];
+        const struct dr_value *old = &item->value[c->pair], *after = &item->value[c->after];
+        struct masked_cell *cell = &sql_mask_row(item)->cell[i];
+        const bool is_written = sql_rows_is_equal(&m->run, p, after, &cell->now);
+        cell->wanted = is_written ? *old : cell->now;
+        if (!c->is_stamp) {
+            is_new = is_new && is_written;
+            is_old = is_old && sql_rows_is_equal(&m->run, p, old, &cell->now);
+            was_equal = was_equal && sql_rows_is_equal(&m->run, p, old, after);
+        }
+    }
+    return was_equal ? SQL_WAS_EQUAL
+           : is_new  ? SQL_HAS_NEW
+           : is_old  ? SQL_HAS_OLD
+                     : SQL_HAS_NEITHER;
+}
+
+enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, struct dr_err *err)
+{
+    struct masking m;
+    struct sql_list items = begin(&m, b, false);
+    items.count = m.count == b->shape.column_count - m.shape.column_count ? items.count : 0;
+    rows[SQL_HAS_NEITHER] = b->batch->count - items.count;
+    sql_mask_read(&m, items, true);
+    for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
+        rows[judge_update(&m, items.at[n])]++;
+    }
+    return finish(&m, err);
+}
+
 /* ---- undoing ---- */
+
+/* As plan_undo, for all values of the row or none. A trigger may have changed a row whose values
+ * stayed the same, and writing it again shows where. */
+static bool plan_update_undo(struct masking *m, struct sql_item *item)
+{
+    const enum sql_update_state state = judge_update(m, item);
+    item->state = SQL_SAME;
+    if (state == SQL_HAS_NEITHER) {
+        sql_rows_reject(item, item->found == 0 ? DR_REJECT_GONE : DR_REJECT_MASK_CHANGED,
+                        item->found == 0
+                            ? "the row has been deleted since the update"
+                            : "the row no longer has the values that the update wrote");
+    }
+    return state == SQL_HAS_NEW || (state == SQL_WAS_EQUAL && m->target.fires && m->count > 0 &&
+                                    sql_mask_row(item)->has_other_changes);
+}
 
 /* Sets `wanted`, and returns whether there is something to write. A row with an overwritten value
  * may be a new one under the same key, in which NULL proves nothing. */
@@ -439,11 +516,13 @@ enum dr_code dr_sql_mask_undo(struct dr_sql_batch *b, struct dr_err *err)
         return undo_keyless(b, err);
     }
     const struct sql_list items = begin(&m, b, true);
-    struct sql_list masked = {items.at, 0};
+    struct sql_list masked = {sql_rows_alloc(&m.run, items.count, sizeof(struct sql_item *)), 0};
     sql_mask_read(&m, items, true);
     for (size_t n = 0; sql_rows_ok(&m.run) && n < items.count; n++) {
-        if (plan_undo(&m, items.at[n])) {
-            masked.at[masked.count++] = items.at[n];
+        /* A later row of an update may have taken the unique value of an earlier one. */
+        struct sql_item *item = items.at[m.is_update ? items.count - 1 - n : n];
+        if (m.is_update ? plan_update_undo(&m, item) : plan_undo(&m, item)) {
+            masked.at[masked.count++] = item;
         }
     }
     if (masked.count > 0) {

@@ -23,6 +23,8 @@ void sql_mask_add_unmasked(const struct dr_sql_table *t, const struct dr_sql_col
 struct masked_column {
     const struct dr_mask *mask;
     uint32_t pair;
+    uint32_t after; /* in an update: where an archived row has the new value */
+    bool is_stamp;  /* the server sets it in every UPDATE */
 };
 
 struct masked_cell {
@@ -46,11 +48,12 @@ struct masking {
     struct dr_restore options;
     struct dr_sql_load load;
     struct dr_sql_part part;
+    struct dr_sql_shape shape; /* without the new values of an update */
     uint32_t count;
     struct masked_column *column;
     struct masked_row *row; /* one for each item of the batch */
     uint32_t rowid;         /* the pair that stands in for SQLite's missing key */
-    bool is_undo, has_same_key;
+    bool is_update, is_undo, has_same_key;
     struct dr_charsets charsets;
     struct dr_str text, key, token;
 };
@@ -70,6 +73,23 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo);
 void sql_mask_write(struct masking *m, struct sql_list items);
 /* Appends the UPDATE that writes `wanted`, up to its WHERE. */
 void sql_mask_add_update(struct masking *m, struct sql_list items);
+
+/* ---- updates ---- */
+
+enum sql_update_state {
+    SQL_HAS_NEW,
+    SQL_HAS_OLD,
+    SQL_HAS_NEITHER,
+    SQL_WAS_EQUAL,
+    SQL_UPDATE_STATES
+};
+enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
+
+/* The name of the column whose new value this one is, or NULL. */
+const char *sql_update_old_name(const struct dr_sql_batch *b, uint32_t column);
+struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x); /* one row */
+/* Waits for the rows' locks, and counts the rows in each state. */
+enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, struct dr_err *err);
 
 /* ---- mask_stamps.c ---- */
 

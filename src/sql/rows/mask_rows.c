@@ -86,7 +86,7 @@ static void add_select(struct masking *m, bool is_for_undo)
     for (const struct masked_column *c = m->column; c < m->column + m->count; c++) {
         const struct sql_pair *p = &t->pair[c->pair];
         dr_str_addf(sql, ", %s, CASE WHEN ", p->read);
-        if (p->is_retyped) { /* the mask need not fit the new type */
+        if (p->is_retyped || m->is_update) { /* the mask need not fit the new type */
             dr_str_addf(sql, "%s IS NOT NULL", p->to->quoted);
         } else {
             sql_mask_add_unmasked(t->table, p->to, c->mask, sql);

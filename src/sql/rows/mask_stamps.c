@@ -46,9 +46,10 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     if (doubtful != NULL && !is_edited) {
         sql_rows_reject(
             &row->item, DR_REJECT_TRIGGERED,
-            dr_sql_format(&m->run.x,
-                          "it is unmasked, but %s is not as it was; a trigger sets that column",
-                          doubtful));
+            dr_sql_format(
+                &m->run.x,
+                "its values are back, but %s is not as it was; a trigger sets that column",
+                doubtful));
     }
     struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
     for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {

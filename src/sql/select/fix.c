@@ -529,6 +529,9 @@ static enum dr_code judge(struct fixing *x, struct dr_err *err)
     if (x->verdict.may_convert && x->table->dialect == DR_SQL_MARIADB) {
         DR_TRY(check_conversions(x, err));
     }
+    if (s->may_move && x->verdict.why == NULL) {
+        x->verdict.why = "rows may move in the index that finds them";
+    }
     if (s->newest != NULL) {
         DR_TRY(rank(x, err));
     }

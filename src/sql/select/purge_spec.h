@@ -13,6 +13,7 @@ struct dr_purge_spec {
     const char *where;     /* the same at the moment of the plan, or a slice; NULL: everything */
     const char *age_where; /* for a survey: what the ages add to `written` (sql/age/age.h) */
     const char *unmasked;  /* of a job that masks: a part of `where`. Otherwise NULL */
+    const char *assignments;  /* of an update: the checked text after SET. Otherwise NULL */
     const char *named_zone;   /* what the job asks for; NULL: the server's */
     const char *zone;         /* of `where`; NULL: UTC, also for a request without a moment */
     struct dr_bound last_row; /* the greatest identity at that moment, if another index is walked */
@@ -21,6 +22,7 @@ struct dr_purge_spec {
     struct dr_bound last;      /* inclusive; parts 0: no bound */
     const char *finding_index; /* finds the rows faster than the key that is walked, or NULL */
     const char *listed_index;  /* finds the rows, but not in the key's order (key_list.h) */
+    bool keeps_rows;           /* it masks or updates */
     bool allow_no_key;
     bool is_slice;         /* `where` lists fixed keys, so it is costly to send */
     bool is_fixed;         /* such a slice, which selects the same rows in whatever order they go */

@@ -40,6 +40,7 @@ struct dr_sql_survey {
     const char *advice;    /* may be NULL */
     const char *new_index; /* the statement for an index that the expression lacks, or NULL */
     bool is_unique;        /* the walk is ordered by a unique key alone */
+    bool is_by_key;        /* that key is the table's own, so no write moves a row in the walk */
     bool uses_index;
     bool serves;          /* an index narrows what the expression selects */
     const char *cascades; /* "a (on delete cascade), b (on delete set null)", or NULL */

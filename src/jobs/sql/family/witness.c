@@ -166,7 +166,8 @@ bool family_witness_finds_all(struct family_run *r, uint64_t n)
 
 void family_witness_judge(struct family_run *r)
 {
-    const struct dr_step_doubt doubt = {r->env, r->lease, r->reader, r->writer, probe_frame, r};
+    const struct dr_step_doubt doubt = {r->env,      r->lease, r->reader, r->writer,
+                                        probe_frame, r,        false};
     struct dr_err err = {0};
     const enum dr_code rc = family_ok(&r->db) ? dr_step_judge_frames(&doubt, &err) : DR_OK;
     if (rc != DR_OK) {

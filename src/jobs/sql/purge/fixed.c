@@ -17,6 +17,7 @@
 #include "sql/text/sqlclock.h"
 #include "sql/text/sqltext.h"
 #include "store/legal_hold.h"
+#include "store/mask.h"
 
 enum { SCAN_ITEMS = 10000, SCAN_BYTES = 4 * 1024 * 1024, SCAN_MS = 1000 };
 
@@ -286,7 +287,9 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     const char *history = p->move.dest.table;
     const char *dot = history == NULL || !p->move.may_split ? NULL : strrchr(history, '.');
     struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
-    bool names_key = dr_url_is_file(r->store_url);
+    const bool is_update = dr_mask_is_update(r->mask);
+    bool names_key = dr_url_is_file(r->store_url) || is_update;
+    selection.may_move = is_update && (*survey)->sql != NULL && !(*survey)->sql->is_by_key;
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
     json_t *moment = json_object_get(extra, "moment");
@@ -303,6 +306,9 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
             rc = survey_slice(r, store, moment, names_key, survey, err);
         }
         DR_TRY(rc);
+        if (is_update && !names_key && !(*survey)->sql->is_by_key) {
+            return dr_fail(err, DR_REFUSED, "%s: an update cannot follow its key", r->target);
+        }
     }
     return p->fixed.why != NULL ? describe_fixed(r, store, moment, names_key, *survey, err) : DR_OK;
 }

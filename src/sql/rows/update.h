@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Updates: masks (mask.h) whose new values the server computes. An archived row has the key and
+ * the old values, and then a column with the member "after" for each new value. Calls block on
+ * their connection, inside the caller's transaction. */
+#pragma once
+
+#include "sql/db/script.h"
+#include "sql/rows/batch.h"
+
+/* Rows that the caller has locked, and has found to be selected. */
+struct dr_sql_update {
+    struct dr_sqldb *db;
+    const struct dr_sql_table *table;
+    const struct dr_range *range;
+    const char *assignments, *zone; /* as in dr_purge_spec */
+    const char *from;               /* the table as SQL, with any index hint */
+    const struct dr_value *key;     /* of all items, as the store names them */
+    const uint64_t *pick;           /* the items to update */
+    uint64_t count, keys_max;       /* those items; how many fit into one statement */
+    const char *integer_key;        /* the key as SQL if it is one integer, or NULL */
+    /* Appends " WHERE ..." for pick[from] to pick[upto - 1]. */
+    void (*add_keys)(const struct dr_sql_update *u, struct dr_sql_script *x, uint64_t from,
+                     uint64_t upto);
+    const void *arg;
+};
+/* Updates the rows, and makes them the items of range->updated. DR_BUSY if fewer rows may succeed.
+ * DR_REFUSED names a row that the server rejects. The caller rolls back after any failure. */
+DR_MUST enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *err);
+/* As dr_store_probe for an update. */
+DR_MUST enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
+                                         struct dr_err *err);
+/* Appends the batch's rows to dr_undo_check.examples. Pure. */
+void dr_sql_update_show(const struct dr_sql_batch *b, json_t *examples);
