@@ -13,6 +13,7 @@
 #include "engine/job/sample.h"
 #include "engine/operation/show.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/mask.h"
 #include "engine/plan/warnings.h"
 
 /* Answer with the operation: 202 when it is new, 200 when the key was used for it before. */
@@ -289,6 +290,10 @@ static enum dr_code dry_run(struct dr_call *c, struct dr_prepared *p,
     p->request->is_dry_run = true;
     DR_TRY(plan_in_turn(c, p, err));
     DR_TRY(dr_plan_to_json(p->plan, false, &c->reply, err));
+    if (c->has_rows && json_object_set(c->reply, "examples", dr_plan_examples(p->plan)) == 0) {
+        DR_AUTO(free) char *line = dr_asprintf("read a sample of rows of %s", p->plan->target);
+        DR_TRY(dr_api_audit(c, 0, line, err));
+    }
     return options->sample_rows > 0 ? add_sample(c, p, options, err) : DR_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
 #include "engine/operation/steer.h"
+#include "engine/queue/outcome.h"
 #include "engine/rollback/rollback.h"
 #include "engine/secrecy/secrecy.h"
 
@@ -180,9 +181,18 @@ enum dr_code dr_api_stop_op(struct dr_call *c, struct dr_err *err)
 enum dr_code dr_api_retry(struct dr_call *c, struct dr_err *err)
 {
     uint64_t count = 0;
+    const char *outcome = NULL;
+    int64_t step = 0;
+    if (c->json != NULL) {
+        struct dr_jr r;
+        dr_jr_init(&r, c->json, "body", err);
+        (void)dr_jr_string(&r, "outcome", false, &outcome);
+        (void)dr_jr_i64(&r, "step", false, 1, INT64_MAX, &step);
+        DR_TRY(dr_jr_finish(&r));
+    }
     c->place = DR_AT_DATA;
     c->status = MHD_HTTP_ACCEPTED;
-    DR_TRY(dr_queue_redrive(queue_of(c), c->op_id, 0, c->who, &count, err));
+    DR_TRY(dr_queue_retry(queue_of(c), c->op_id, step, outcome, c->who, &count, err));
     return dr_api_get(c, err);
 }
 

@@ -70,7 +70,7 @@ static const struct dr_route routes[] = {
     OURS("POST", "/archives/import", "importArchives", DR_ROLE_ADMIN, no_query, BODY_MUST,
          dr_api_archives_import),
     OURS("POST", "/operations/{id}/retry", "retryQuarantinedSteps", DR_ROLE_OPERATE, no_query,
-         BODY_NONE, dr_api_retry),
+         BODY_MAY, dr_api_retry),
     JOB("/plans", "planJob", dr_api_plan),
     {{"POST", "/commands", "runCommand", DR_ROLE_READ, no_query},
      dr_api_command,

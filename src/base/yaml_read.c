@@ -18,6 +18,7 @@ struct reader {
     json_t *anchors;    /* name: [value, inside, bytes, height], and then sql if it has one */
     size_t bytes;       /* of all values so far, with aliases expanded */
     size_t alias_bytes; /* the part of it that aliases added */
+    bool is_in_set;     /* every text below the key "set" is SQL */
     struct dr_err *err;
 };
 
@@ -172,6 +173,10 @@ static enum dr_code read_scalar(struct reader *r, struct node *out)
     out->value = is_unquoted ? dr_yaml_plain_value(text) : json_string(text);
     out->inside = is_unquoted ? json_string(text) : json_null();
     out->sql = read_as_sql(r, text);
+    if (r->is_in_set && out->sql != NULL &&
+        json_string_set(out->value, json_string_value(out->sql)) != 0) {
+        return refuse(r, "an SQL comment in lines that YAML joins; begin the text with |");
+    }
     return out->value == NULL || out->inside == NULL ? dr_fail_text(r->err) : DR_OK;
 }
 
@@ -298,7 +303,10 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
                        "; write a space after the colon, and put a value with a comma in quotes");
         goto out;
     }
+    const bool was_in_set = r->is_in_set;
+    r->is_in_set |= strcmp(name, "set") == 0;
     rc = read_node(r, depth, &value);
+    r->is_in_set = was_in_set;
     if (rc == DR_OK) {
         rc = is_plain(&key, "<<") ? merge(r, &key, &value, object)
                                   : add_pair(r, &key, &value, object);

@@ -188,9 +188,11 @@ DR_MUST enum dr_code dr_cli_confirm_op(struct dr_cli *c, const char *what, const
 DR_MUST enum dr_code dr_cli_approve(struct dr_cli *c, const struct dr_prepared *p,
                                     struct dr_err *err);
 /* The plan for people: in a few lines, or whole with --verbose and where a command lacks that. */
-DR_MUST enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *plan,
+DR_MUST enum dr_code dr_cli_format_plan(struct dr_cli *c, const struct dr_plan *plan,
                                         bool is_dry_run, uint64_t steps_max, struct dr_str *out,
                                         struct dr_err *err);
+/* dr_plan_examples, or NULL for a client who may not read rows. */
+json_t *dr_cli_examples(struct dr_cli *c, const struct dr_plan *plan);
 /* The question before a rollback: of everything, or of the steps after `to_step` unless it is 0. */
 DR_MUST enum dr_code dr_cli_approve_rollback(struct dr_cli *c, const struct dr_op *op,
                                              int64_t to_step, struct dr_err *err);

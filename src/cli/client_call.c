@@ -25,9 +25,12 @@ enum dr_code dr_cli_audit_rows(struct dr_cli *c, int64_t op_id, struct dr_err *e
     if (c->served == NULL) {
         return DR_OK;
     }
-    (void)snprintf(line, sizeof line, "read %s rows with drover %s%s%s",
-                   dr_args_has(c->args, "sample") ? "a sample of" : "archived", c->command->name,
-                   table != NULL ? ", from table " : "", table != NULL ? table : "");
+    (void)snprintf(
+        line, sizeof line, "read %s rows with drover %s%s%s",
+        dr_option_find(c->command->options, "sample") != NULL || dr_command_is(c->command, "submit")
+            ? "a sample of"
+            : "archived",
+        c->command->name, table != NULL ? ", from table " : "", table != NULL ? table : "");
     enum dr_code rc = c->served->call->audit(c->served->call->call, op_id, line, err);
     if (rc != DR_OK) {
         c->place = DR_AT_DATA;

@@ -12,6 +12,8 @@
 #include "cli/served.h"
 #include "engine/job/refusals.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/columns.h"
+#include "engine/plan/mask.h"
 #include "engine/plan/nouns.h"
 #include "engine/plan/totals.h"
 #include "engine/plan/warnings.h"
@@ -233,15 +235,46 @@ static void describe(const struct dr_op *op, const json_t *job, const json_t *su
     }
 }
 
-enum dr_code dr_cli_format_plan(const struct dr_cli *c, const struct dr_plan *plan, bool is_dry_run,
+json_t *dr_cli_examples(struct dr_cli *c, const struct dr_plan *plan)
+{
+    struct dr_err ignored = {0};
+    json_t *rows = dr_plan_examples(plan);
+    const bool may_see = rows != NULL && dr_cli_need(c, DR_ROLE_ROWS, "", &ignored) == DR_OK;
+    return may_see && dr_cli_audit_rows(c, 0, &ignored) == DR_OK ? rows : NULL;
+}
+
+static void add_examples(const json_t *rows, struct dr_str *out)
+{
+    enum { ROWS_MAX = 3 };
+    const char *name;
+    json_t *row, *value;
+    for (size_t i = 0; i < ROWS_MAX && (row = json_array_get(rows, i)) != NULL; i++) {
+        dr_str_add(out, i == 0 ? "\nbefore -> after:\n" : "");
+        json_object_foreach(json_object_get(row, "after"), name, value)
+        {
+            DR_AUTO(free)
+            char *old = dr_json_text(json_object_get(json_object_get(row, "before"), name));
+            DR_AUTO(free) char *now = dr_json_text(value);
+            DR_AUTO(free)
+            char *line =
+                dr_asprintf("  %s  %s: %s -> %s", dr_json_get_string(row, "key"), name, old, now);
+            dr_print_cell(out, line, 0, false);
+            dr_str_addc(out, '\n');
+        }
+    }
+}
+
+enum dr_code dr_cli_format_plan(struct dr_cli *c, const struct dr_plan *plan, bool is_dry_run,
                                 uint64_t steps_max, struct dr_str *out, struct dr_err *err)
 {
     const bool is_brief = dr_option_find(c->command->options, "verbose") != NULL &&
                           !dr_args_has(c->args, "verbose") && !dr_args_has(c->args, "steps");
     if (!is_brief || !dr_plan_has_brief(plan)) {
-        return dr_plan_print(plan, is_dry_run, steps_max, out, err);
+        DR_TRY(dr_plan_print(plan, is_dry_run, steps_max, out, err));
+    } else {
+        dr_plan_print_brief(plan, is_dry_run, out);
     }
-    dr_plan_print_brief(plan, is_dry_run, out);
+    add_examples(dr_cli_examples(c, plan), out);
     return DR_OK;
 }
 

@@ -91,6 +91,7 @@ static enum dr_code print_plan(struct dr_cli *c, const struct dr_prepared *p, in
     if (c->is_json) {
         json_t *j = NULL;
         DR_TRY(dr_plan_to_json(p->plan, true, &j, err));
+        (void)json_object_set(j, "examples", dr_cli_examples(c, p->plan));
         if (json_object_update_new(j, outcome_json(c, op_id)) != 0 ||
             (sample != NULL && json_object_set(j, "sample", sample) != 0)) {
             json_decref(j);

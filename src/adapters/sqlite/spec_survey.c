@@ -289,9 +289,10 @@ static enum dr_code name_key(struct evidence *e, const struct dr_index *x, struc
         is_good = json_array_append_new(key, json_string(x->field[i])) == 0;
     }
     if (is_good && e->last.parts == 1 && e->last.part[0].type == DR_V_INT) {
-        json_t *where = json_sprintf("(%s) AND +%s <= %lld", e->spec.where, e->walk.ref[0].sql,
-                                     (long long)e->last.part[0].i);
-        is_good = json_object_set_new(json_object_get(e->job, "moment"), "where", where) == 0;
+        json_t *moment = json_object_get(e->job, "moment");
+        json_t *where = json_sprintf("(%s) AND +%s <= %lld", dr_json_get_string(moment, "where"),
+                                     e->walk.ref[0].sql, (long long)e->last.part[0].i);
+        is_good = json_object_set_new(moment, "where", where) == 0;
     }
     return is_good ? DR_OK : dr_fail_text(err);
 }

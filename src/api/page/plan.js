@@ -4,6 +4,8 @@ import {facts, figure, h, table} from './dom.js';
 import {capital, count, counted, countedItems, wordsOf} from './format.js';
 import {isRestore, notRestoredTable, troubleFigures} from './outcome.js';
 
+const EXAMPLES_SHOWN = 3;
+
 // A plan that was stored by 0.4.0 or earlier has only texts.
 const warningsOf = plan => plan?.warnings ?? plan?.plan_warnings ?? [
   ...(plan?.parts ?? []).filter(part => part.warning).map(({collection, warning}) => ({collection, message: warning})),
@@ -41,6 +43,9 @@ function previewView({items, not_restored: lines}) {
   ];
 }
 
+const examplesView = rows => table(['Row', 'Column', 'Before', 'After'], rows.slice(0, EXAMPLES_SHOWN).flatMap(({key, before, after}) =>
+  Object.keys(after).map(name => [key, name, ...[before, after].map(row => h('code', String(row[name] ?? 'NULL')))])));
+
 export function planView(plan) {
   if (!plan) return h('p.muted', 'This operation was stored without a summary of its plan.');
   if (!plan.parts) return h('p.muted', 'The plan is encrypted, and its key is gone or not on this daemon.');
@@ -53,6 +58,7 @@ export function planView(plan) {
   return [
     plan.nothing_due ? h('p', 'Nothing is due.') : planSentence(plan),
     scopeFacts(plan),
+    plan.examples && examplesView(plan.examples),
     plan.preview && previewView(plan.preview),
     rows.length > 0 && table(['Part', 'How it is searched', 'Steps', 'Estimate'], rows),
   ];

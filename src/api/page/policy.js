@@ -11,7 +11,7 @@ import {selectionFacts} from './outcome.js';
 export const REFRESH_MS = 5000;
 const CHART_MS = 30000;
 const RUNS_SHOWN = 30;
-const SELECTING_KEYS = ['where', 'filter', 'tenant', 'match', 'except', 'prefixes', 'keys', 'types', 'mask', 'dest_table'];
+const SELECTING_KEYS = ['where', 'filter', 'tenant', 'match', 'except', 'prefixes', 'keys', 'types', 'mask', 'set', 'dest_table'];
 
 const steer = ({name}, verb, body) => post(`policies/${encodeURIComponent(name)}/${verb}`, body);
 // Not inWords, which shortens lists: whoever approves a change must see all of it.

@@ -21,6 +21,7 @@ static bool plan_variant(const struct policy_verdict *v, const struct dr_prepare
     }
     out->request->planned_at = like->request->planned_at;
     out->request->is_dry_run = is_dry_run;
+    out->request->is_rehearsed = is_dry_run && json_object_get(job, "set") != NULL;
     return dr_policy_plan_parsed(v->rules, v->context, out, &place, &ignored) == DR_OK;
 }
 
@@ -57,11 +58,13 @@ struct policy_count dr_policy_count_with(const struct policy_verdict *v,
             (void)json_object_del(job, json_object_iter_key(at));
         }
     }
-    /* No guard may refuse to count, and no undo is rehearsed on these items. */
-    const int bad = json_object_update_new(
-        job, json_pack("{s:o, s:b, s:b, s:b, s:i, s:{s:i}}", key, value, "allow_scan", true,
-                       "whole_collection", true, "irreversible", true, "max_items", 0, "tuning",
-                       "max_items", 0));
+    /* No guard may refuse to count, and no undo is rehearsed on these items. An update cannot be
+     * irreversible. */
+    const int bad =
+        json_object_update_new(job, json_pack("{s:o, s:b, s:b, s:b, s:i, s:{s:i}}", key, value,
+                                              "allow_scan", true, "whole_collection", true,
+                                              "irreversible", json_object_get(job, "set") == NULL,
+                                              "max_items", 0, "tuning", "max_items", 0));
     const struct policy_count count =
         plan_variant(v, p, bad == 0 ? json_incref(job) : NULL, true, &dry) ? count_plan(v, &dry)
                                                                            : unknown;

@@ -130,8 +130,9 @@ static json_t *archived_json(const json_t *text)
 
 static json_t *selects_json(const json_t *text)
 {
-    static const char *const keys[] = {"where",    "filter", "tenant", "match", "except",
-                                       "prefixes", "keys",   "types",  "mask",  "dest_table"};
+    static const char *const keys[] = {"where",  "filter",   "tenant",    "match",
+                                       "except", "prefixes", "keys",      "types",
+                                       "mask",   "set",      "dest_table"};
     struct dr_str out = {0};
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         if (json_object_get(text, keys[i]) != NULL) {

@@ -166,7 +166,7 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
 {
     const json_t *old = json_object_get(before, key);
     const json_t *now = json_object_get(after, key);
-    if (is_same(old, now, strcmp(key, "filter") == 0)) {
+    if (is_same(old, now, dr_is_listed(key, "filter set"))) {
         return false;
     }
     if (dr_age_is_key(key)) {

@@ -25,6 +25,7 @@ static enum dr_code check_part(struct dr_plan *p, struct dr_store *store, const 
     struct dr_range range = *part->first_range;
     struct dr_undo_check check = {.is_recreated = part->is_dropped,
                                   .warnings = part->warnings,
+                                  .examples = json_object_get(p->extra, "examples"),
                                   .may_rehearse =
                                       !p->request->is_rehearsed && r->asked < REHEARSED_PARTS_MAX};
     range.spec = range.is_spec_of_request ? request : range.spec;
@@ -54,12 +55,13 @@ static void tell_rehearsals(struct dr_plan *p, const struct rehearsals *r)
     const char *share =
         r->asked == 1 ? ""
                       : dr_plan_text(p, " of %" PRIu32 " of %" PRIu32 " tables", r->done, r->asked);
-    dr_plan_add_scope(
-        p, "rehearsal",
-        "rehearsed on %" PRIu64 " row%s%s: %s, restored and found equal in a "
-        "transaction that was rolled back%s%s",
-        r->items, r->items == 1 ? "" : "s", share, p->request->mask != NULL ? "masked" : "deleted",
-        r->obstacle == NULL ? "" : "; not on ", r->obstacle == NULL ? "" : r->obstacle);
+    dr_plan_add_scope(p, "rehearsal",
+                      "rehearsed on %" PRIu64 " row%s%s: %s, restored and found equal in a "
+                      "transaction that was rolled back%s%s",
+                      r->items, r->items == 1 ? "" : "s", share,
+                      p->request->mask != NULL ? p->request->kind->say.done : "deleted",
+                      r->obstacle == NULL ? "" : "; not on ",
+                      r->obstacle == NULL ? "" : r->obstacle);
 }
 
 /* A runner that erases keeps its journal in the archive, even if it keeps no rows there. */

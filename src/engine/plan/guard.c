@@ -226,6 +226,5 @@ enum dr_code dr_plan_guard_items(const struct dr_plan *p, struct dr_err *err)
                    "%s: %s%" PRIu64 " %s would be %s, max_items allows %" PRIu64
                    "; narrow the job or raise \"max_items\"",
                    p->target, doubtful > 0 ? "about " : "", p->estimated,
-                   p->request->kind->say.items,
-                   p->request->mask != NULL ? "masked" : p->request->kind->say.done, limit);
+                   p->request->kind->say.items, p->request->kind->say.done, limit);
 }

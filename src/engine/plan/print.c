@@ -9,6 +9,7 @@
 #include "engine/plan/columns.h"
 #include "engine/plan/nouns.h"
 #include "obs/log.h"
+#include "store/mask.h"
 
 enum { CELL_BYTES = 48, URL_BYTES = 1024, TITLE_WIDTH_MAX = 90 };
 
@@ -82,7 +83,9 @@ static bool fill_brief_row(void *arg, uint64_t row, struct dr_str *cell)
 void plan_print_parts(const struct dr_plan *p, bool with_strategy, struct dr_str *out)
 {
     const char *heading = dr_nouns_of(p->request->store_url)->heading;
-    const char *items = p->request->mask != NULL ? "TO MASK" : "TO DELETE";
+    const char *items = p->request->mask == NULL              ? "TO DELETE"
+                        : dr_mask_is_update(p->request->mask) ? "TO UPDATE"
+                                                              : "TO MASK";
     const struct dr_column full[] = {{heading, false, 0},      {"STRATEGY", false, 0},
                                      {"EFFICIENCY", false, 0}, {"STEPS", true, 0},
                                      {items, true, 0},         {"OF TOTAL", true, 0}};

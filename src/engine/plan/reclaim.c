@@ -19,7 +19,7 @@ bool dr_plan_is_reclaim_command(const char *command)
 
 static const char *command(struct dr_plan *p, const char *what, const struct dr_plan_table *t)
 {
-    const bool keeps_rows = json_object_get(p->request->json, "mask") != NULL;
+    const bool keeps_rows = p->request->mask != NULL;
     return dr_plan_json_text(p, json_pack("{s:s, s:s, s:s, s:I}", "reclaim", what, "schema",
                                           t->schema, "table", t->table, "rows",
                                           (json_int_t)(keeps_rows ? 0 : t->rows)));

@@ -111,8 +111,7 @@ static void add_schedule(struct dr_plan *p)
     if (r->has_hold) {
         add_hold(p, start);
     } else if (r->irreversible) {
-        dr_plan_add_scope(p, "archive", "none; what is %s cannot be put back",
-                          r->mask != NULL ? "masked" : r->kind->say.done);
+        dr_plan_add_scope(p, "archive", "none; what is %s cannot be put back", r->kind->say.done);
     } else if (r->archive_days > 0 && r->source_op == 0) {
         add_period(p, "archive", "kept", start, (uint64_t)r->archive_days * DR_DAY_MS,
                    " or later (counted from the end of the run)");

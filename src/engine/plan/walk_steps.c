@@ -4,6 +4,7 @@
 
 #include "engine/plan/columns.h"
 #include "engine/plan/walk.h"
+#include "store/mask.h"
 
 struct dr_plan_step dr_walk_step(const struct dr_plan *p, enum dr_step_kind kind, uint32_t stage)
 {
@@ -66,8 +67,9 @@ static void make_range_step(const void *arg, uint64_t k, struct dr_plan_step *st
     }
     dr_walk_print_query(step, &range, texts);
     dr_str_addf(&texts->title, "%s %s",
-                step->kind == DR_STEP_ERASE && range.mask != NULL ? "mask"
-                                                                  : dr_step_kind_word(step->kind),
+                step->kind == DR_STEP_ERASE && range.mask != NULL
+                    ? (dr_mask_is_update(range.mask) ? "update" : "mask")
+                    : dr_step_kind_word(step->kind),
                 range.collection);
     print_range(&range, &texts->title);
     dr_str_addf(&texts->title, " on %s", range.node);

@@ -42,7 +42,7 @@ static void add_table(json_t *tables, const char *url, const char *database, con
     }
 }
 
-/* The first one also has the job's "where". */
+/* The first one also has the job's expressions, as "where". */
 static json_t *list_tables(const char *url, const char *database, const json_t *job,
                            const json_t *summary)
 {
@@ -66,7 +66,8 @@ static json_t *list_tables(const char *url, const char *database, const json_t *
         add_table(tables, url, database, NULL, target);
     }
     (void)json_object_set_new(json_array_get(tables, 0), "where",
-                              json_string(dr_plan_evaluated_where(job)));
+                              json_sprintf("%s %s", dr_plan_evaluated_where(job),
+                                           dr_json_get_string(job, "assignments")));
     if (dr_json_get_text(job, "dest") != NULL) {
         add_table(tables, dr_json_get_text(job, "dest"), "", dr_json_get_text(job, "dest_database"),
                   dr_json_get_text(job, "dest_table"));

@@ -174,3 +174,30 @@ enum dr_code dr_sql_loader_unlinks(struct dr_sql_loader *loader, const struct dr
                      : find_unlinking(&sql_rows_read_triggers(&r, k)->delete, child, column);
     return sql_rows_run_fini(&r, err);
 }
+
+enum dr_code dr_sql_find_changes(struct dr_sqldb *db, const struct dr_sql_table *t,
+                                 const char *mask, struct dr_arena *a, struct dr_sql_changes *out,
+                                 struct dr_err *err)
+{
+    struct dr_sql_loader *loader = dr_sql_loader_create(db);
+    struct sql_run r;
+    struct sql_known known = {.table = (struct dr_sql_table *)t};
+    sql_rows_run_init(&r, loader, NULL);
+    const struct sql_effects *e = &sql_rows_read_triggers(&r, &known)->update;
+    *out = (struct dr_sql_changes){"", !e->is_unclear ? "" : *e->words != '\0' ? e->words : NULL};
+    for (size_t i = 0; out->tables != NULL && i < e->count; i++) {
+        if (*e->at[i].column == '\0' || strcasecmp(e->at[i].table, t->name) != 0) {
+            out->tables = dr_arena_printf(a, "%s %s", out->tables, e->at[i].tables);
+        }
+    }
+    for (const struct dr_sql_column *c = t->column; c < t->column + t->column_count; c++) {
+        if (c->is_generated || c->is_stamped ||
+            strcasestr(mask, dr_arena_printf(a, "\"%s\":", c->name)) != NULL ||
+            strpbrk(c->name, "\"\\") != NULL || sql_rows_sets(e, t->name, c->name) != SQL_LEAVES) {
+            out->columns = dr_arena_printf(a, "%s \"%s\"", out->columns, c->name);
+        }
+    }
+    const enum dr_code rc = sql_rows_run_fini(&r, err);
+    dr_sql_loader_destroy(loader);
+    return rc;
+}

@@ -18,14 +18,16 @@ struct surveying {
     struct dr_sql_table *table;
     struct dr_arena *arena;
     const struct dr_mask **mask_of; /* for each column of the table, or NULL */
+    bool is_update;
+    const char *done; /* "masked" or "updated" */
     struct dr_str sql;
     struct dr_err *err;
 };
 
 static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, const char *why)
 {
-    return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be masked: %s", x->table->schema,
-                   x->table->name, c->name, why);
+    return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be %s: %s", x->table->schema,
+                   x->table->name, c->name, x->done, why);
 }
 
 static bool has_column(const struct dr_sql_columns *list, uint32_t column)
@@ -56,19 +58,22 @@ static enum dr_code check_table(struct surveying *x)
     const struct dr_sql_table *t = x->table;
     const char *why =
         t->is_view || t->is_special ? "it is not an ordinary table"
+        : t->key.count == 0 && x->is_update
+            ? "only a key can show which rows are done; add a primary key"
         : t->key.count == 0 && dr_sql_table_fires(t, DR_SQL_ON_UPDATE)
             ? "it has UPDATE triggers and no key, so a rollback could not find the rows again; add "
               "a primary key"
         : t->has_zoned_index   ? DR_SQL_ZONED_INDEX
         : !t->is_transactional ? "its engine has no transactions; convert it to InnoDB"
-        : t->is_versioned ? "it is system-versioned, so its history would keep the values; drop "
-                            "the versioning first"
+        : t->is_versioned && !x->is_update
+            ? "it is system-versioned, so its history would keep the values; drop "
+              "the versioning first"
         : t->has_unreadable_column
             ? "this login may not read all of its columns; grant SELECT on the whole table"
             : NULL;
-    return why == NULL
-               ? DR_OK
-               : dr_fail(x->err, DR_REFUSED, "%s.%s cannot be masked: %s", t->schema, t->name, why);
+    return why == NULL ? DR_OK
+                       : dr_fail(x->err, DR_REFUSED, "%s.%s cannot be %s: %s", t->schema, t->name,
+                                 x->done, why);
 }
 
 static enum dr_code find_columns(struct surveying *x)
@@ -78,8 +83,8 @@ static enum dr_code find_columns(struct surveying *x)
     for (struct dr_mask *m = masks->mask; m < masks->mask + masks->count; m++) {
         const struct dr_sql_column *c = dr_sql_table_column(t, m->name);
         if (c == NULL || c->is_rowid) {
-            return dr_fail(x->err, DR_INPUT, "mask: %s.%s has no column \"%s\"", t->schema, t->name,
-                           m->name);
+            return dr_fail(x->err, DR_INPUT, "%s: %s.%s has no column \"%s\"",
+                           x->is_update ? "set" : "mask", t->schema, t->name, m->name);
         }
         if (x->mask_of[c - t->column] != NULL) {
             return dr_fail(x->err, DR_INPUT, "mask: column %s has two masks", c->name);
@@ -98,20 +103,19 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
     const struct dr_sql_table *t = x->table;
     const uint32_t at = (uint32_t)(c - t->column);
     if (c->is_generated) {
-        return refuse(x, c, "it is generated; mask the columns that it is computed from");
+        return refuse(x, c, "it is generated; change the columns that it is computed from");
     }
     if (has_column(&t->key, at)) {
         return refuse(x, c,
                       "it is part of the key by which a rollback finds the row; give the table "
-                      "another primary key, or delete the rows instead");
+                      "another primary key");
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
         if (has_column(&k->columns, at)) {
             return refuse(x, c,
                           dr_arena_printf(x->arena,
                                           "a foreign key of %s.%s refers to it; let that key refer "
-                                          "to the primary key, or delete the rows with their "
-                                          "children",
+                                          "to the primary key",
                                           k->child_schema, k->child_table));
         }
     }
@@ -346,16 +350,16 @@ static enum dr_code check_privileges(struct surveying *x)
     dr_str_clear(&x->sql);
     if (rc == DR_DENIED && x->survey->is_reader) {
         dr_warn(x->survey->warnings, DR_WARN_NOT_CHECKED,
-                "this login may not update the columns, so the masks were not tried; the real run "
+                "this login may not update the columns, so no change was tried; the real run "
                 "needs UPDATE");
         dr_err_clear(x->err);
         return DR_OK;
     }
     if (rc == DR_DENIED) {
         return dr_fail(x->err, DR_REFUSED,
-                       "%s.%s cannot be masked: this login may not update the columns; grant "
+                       "%s.%s cannot be %s: this login may not update the columns; grant "
                        "UPDATE on them and on any with ON UPDATE",
-                       t->schema, t->name);
+                       t->schema, t->name, x->done);
     }
     if (rc == DR_READONLY) { /* the run waits for that */
         dr_err_clear(x->err);
@@ -382,7 +386,7 @@ static enum dr_code check_all(struct surveying *x)
         }
     }
     for (uint32_t i = 0; i < t->index_count; i++) {
-        DR_TRY(t->index[i].is_unique ? check_index(x, &t->index[i]) : DR_OK);
+        DR_TRY(t->index[i].is_unique && !x->is_update ? check_index(x, &t->index[i]) : DR_OK);
     }
     return check_privileges(x);
 }
@@ -404,8 +408,10 @@ enum dr_code dr_sql_mask_survey(struct dr_sqldb *db, struct dr_sql_mask_survey *
     struct surveying x = {.db = db, .survey = s, .arena = a, .err = err};
     DR_TRY(dr_sql_table_read(db, s->schema, s->table, DR_SQL_FOR_GUARDS, &x.table, err));
     x.mask_of = dr_calloc(x.table->column_count + 1, sizeof(struct dr_mask *));
+    x.is_update = dr_masks_have(&s->masks, DR_MASK_COMPUTED);
+    x.done = x.is_update ? "updated" : "masked";
     enum dr_code rc = check_all(&x);
-    if (rc == DR_OK) {
+    if (rc == DR_OK && !x.is_update) {
         rc = write_results(&x);
     }
     dr_free(x.mask_of);

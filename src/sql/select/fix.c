@@ -11,6 +11,7 @@
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/select/select_private.h"
+#include "store/mask.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024, COSTLY_KEYS_MAX = 500 };
 
@@ -313,6 +314,30 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     return is_full ? end_slice(x, err) : DR_OK;
 }
 
+static void tell_nulls(const struct fixing *x, const char *where)
+{
+    const struct dr_sql_selection *s = x->selection;
+    DR_AUTO(script) struct dr_sql_script sql = dr_sql_script(x->db, NULL, NULL);
+    struct dr_masks masks = {0};
+    const char *test = "";
+    sql.rc = s->tells_nulls ? dr_masks_read(s->mask, sql.arena, &masks, NULL) : DR_OK;
+    sql.is_verbatim = true;
+    for (uint32_t i = 0; i < masks.count; i++) {
+        const struct dr_sql_column *c = dr_sql_table_column(x->table, masks.mask[i].name);
+        if (c != NULL && c->is_nullable && masks.mask[i].kind != DR_MASK_NULL) {
+            test = dr_sql_format(&sql, "%s%s%s IS NULL", test, *test ? " OR " : "", c->quoted);
+        }
+    }
+    if (*test != '\0' && selection_enter_zone(x->db, s->zone, sql.arena, NULL) == DR_OK &&
+        dr_sql_number(&sql, "SELECT 1 FROM %s WHERE (%s) AND (%s) LIMIT 1", x->table->quoted, where,
+                      test) > 0) {
+        dr_warn(
+            s->warnings, s->is_routine ? DR_WARN_KEPT_AS_ASKED : DR_WARN_ITEMS_STAY,
+            "a mask leaves NULL in the selected rows where %s; drover sql update can fill it in",
+            test);
+    }
+}
+
 static enum dr_code collect(struct fixing *x, const char *where, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str due = {0};
@@ -361,6 +386,7 @@ static enum dr_code collect_some(struct fixing *x, struct selection_slice *some,
         !lists_key(x) && x->selection->where == NULL && x->selection->unmasked == NULL;
     DR_TRY(take_condition(x, some, dr_or_empty(x->selection->where), &condition, err));
     DR_TRY(is_counted ? count_found(x, condition, err) : DR_OK);
+    tell_nulls(x, condition);
     DR_TRY(collect(x, condition, err)); /* this frees the condition */
     x->fixed->found = is_counted ? x->fixed->found : x->fixed->rows;
     return DR_OK;
@@ -478,8 +504,8 @@ static enum dr_code fix(struct fixing *x, struct dr_err *err)
     if (x->verdict.unchecked != NULL) {
         dr_warn(x->selection->warnings, DR_WARN_NOT_CHECKED_AGAIN,
                 "the condition %s and cannot be fully checked again, so a row that "
-                "stops matching during the run may still go",
-                x->verdict.unchecked);
+                "stops matching during the run may still %s",
+                x->verdict.unchecked, x->selection->mask != NULL ? "be changed" : "go");
     }
     if (x->slice.parts == 0 && x->selection->pinned_max == 0) {
         DR_TRY(check_twins(x, err));
@@ -567,6 +593,9 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     if (rc == DR_OK && x.verdict.why != NULL) {
         rc = fix(&x, err);
         out->extent = rc == DR_OK && s->asks_extent ? find_extent(&x) : DR_EXTENT_COUNTED;
+    }
+    if (rc == DR_OK && s->list == NULL) {
+        tell_nulls(&x, s->where);
     }
     dr_sqldb_rollback(db);
     struct dr_str *texts[] = {&x.hash, &x.reads,    &x.read_names, &x.order,

@@ -127,9 +127,8 @@ static enum dr_code read_own_clock(struct dr_sql_moment *m, struct dr_arena *a, 
     return DR_OK;
 }
 
-/* How a new session of the server's own client reads an expression. */
-static enum dr_code read_reading(const struct dr_sql_moment *m, struct dr_arena *a,
-                                 struct dr_sql_reading *out, struct dr_err *err)
+enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_arena *a,
+                                     struct dr_sql_reading *out, struct dr_err *err)
 {
     const struct dr_sqldb_info *info = dr_sqldb_info(m->db);
     const char *text = NULL;
@@ -172,7 +171,7 @@ static enum dr_code translate(struct dr_sql_moment *m, struct dr_arena *a, const
     struct dr_sql_reading reading;
     struct dr_err ignored = {0};
     const bool was_allowed = dr_sql_check_where("where", written, is_pg, &ignored) == DR_OK;
-    enum dr_code rc = read_reading(m, a, &reading, err);
+    enum dr_code rc = selection_read_settings(m, a, &reading, err);
     const bool is_in_doubt = was_allowed && !is_pg && !dr_sql_has_mode(&reading, "ANSI_QUOTES") &&
                              has_token(written, "\"*", NULL);
     reading.quotes_enclose_names = is_in_doubt;

@@ -2,8 +2,8 @@
 /* What the files of sql/select share. */
 #pragma once
 
+#include "sql/select/assign.h"
 #include "sql/select/columns.h"
-#include "sql/select/select.h"
 #include "sql/text/sqltext.h"
 
 /* ---- tokens.c ---- */
@@ -43,6 +43,12 @@ void selection_add_span(const struct selection_tokens *t, struct span s, struct 
 enum dr_code selection_apply_mode(const struct dr_sql_reading *reading, const char *name,
                                   const char *text, struct dr_arena *a, struct dr_str *out,
                                   struct dr_err *err);
+
+/* ---- moment.c ---- */
+
+/* How a new session of the server's own client reads an expression. */
+enum dr_code selection_read_settings(const struct dr_sql_moment *m, struct dr_arena *a,
+                                     struct dr_sql_reading *out, struct dr_err *err);
 
 /* ---- ties.c ---- */
 
@@ -105,6 +111,8 @@ void selection_note_asked(struct selection_verdict *v, struct span term);
 enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection *s,
                              const struct dr_sql_table *t, struct dr_arena *a,
                              struct selection_verdict *out, struct dr_err *err);
+/* DR_REFUSED if one batch could change the values of a later one. */
+enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, struct dr_err *err);
 
 /* ---- again.c ---- */
 

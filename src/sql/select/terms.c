@@ -5,13 +5,18 @@
 #include <string.h>
 #include <strings.h>
 #include <text/sql/select/mariadb_doubts.sql.h>
+#include <text/sql/select/mariadb_routines.sql.h>
 #include <text/sql/select/mariadb_view.sql.h>
 #include <text/sql/select/mysql_view.sql.h>
 #include <text/sql/select/postgres_doubts.sql.h>
+#include <text/sql/select/postgres_relatives.sql.h>
+#include <text/sql/select/postgres_routines.sql.h>
 #include <text/sql/select/sqlite_doubts.sql.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "sql/db/script.h"
+#include "sql/rows/effects.h"
 #include "sql/select/select_private.h"
 
 enum { VIEWS_MAX = 16 };
@@ -44,6 +49,9 @@ struct judge {
     struct selection_tokens tokens;
     json_t *doubts; /* lists of names by what they are, as the .sql files give them */
     struct selection_verdict *verdict;
+    /* Of a mask or an update: */
+    struct dr_sql_changes changes;
+    const char *relatives;
 };
 
 static bool is_at(const struct judge *j, long i, const char *words)
@@ -163,13 +171,69 @@ static bool is_opaque(const struct judge *j, long i)
                               is_at(j, i, "limit offset fetch tablesample over");
 }
 
+/* ---- what a mask or an update changes ---- */
+
+static bool is_among(const struct judge *j, long i, const char *names)
+{
+    return selection_is_word(j->tokens.at[i]) &&
+           dr_sql_has_name(dr_or_empty(names), selection_name(j->tokens.at[i], j->arena));
+}
+
+static bool is_own_table(const struct judge *j, long i)
+{
+    return selection_is_name(j->tokens.at[i], j->table->name)
+               ? !is_at(j, i - 1, ".") || selection_is_name(j->tokens.at[i - 2], j->table->schema)
+               : is_among(j, i, j->relatives);
+}
+
+/* Whether the token is a table that triggers write, or the job's own in a query that reads a
+ * changed column of it. */
+static bool reads_changed(const struct judge *j, long table)
+{
+    if (!is_at(j, table - 1, "from join straight_join table only in update , ( .") ||
+        is_at(j, table + 1, ".")) {
+        return false;
+    }
+    const bool is_written = j->changes.tables == NULL ? is_at(j, table - 1, "from join")
+                                                      : is_among(j, table, j->changes.tables);
+    if (is_written || !is_own_table(j, table)) {
+        return is_written;
+    }
+    long open = table;
+    while (open >= 0 && (j->tokens.partner[open] <= table || !is_at(j, open + 1, "select with"))) {
+        open--;
+    }
+    const long next = table + 1 + is_at(j, table + 1, "as");
+    const bool has_alias =
+        selection_is_word(j->tokens.at[next]) && !selection_is_keyword(j->tokens.at[next]) &&
+        !is_at(j, next,
+               "left right full inner cross straight_join group order limit offset fetch window "
+               "into loop for use force ignore indexed partition tablesample");
+    const char *alias = selection_name(j->tokens.at[has_alias ? next : table], j->arena);
+    const long upto = open >= 0 ? j->tokens.partner[open] : j->tokens.count;
+    bool reads = false;
+    for (long i = open + 1; !reads && i < upto; i++) {
+        const bool is_whole_row = is_at(j, i, "natural table") || is_at(j, table - 1, "in") ||
+                                  (is_at(j, i, "*") && is_at(j, i + 1, "from into , )") &&
+                                   !is_at(j, i - 1, "(") && !is_at(j, i - 3, "exists")) ||
+                                  (i == next ? has_alias && is_at(j, i + 1, "(")
+                                             : selection_is_name(j->tokens.at[i], alias) &&
+                                                   i != table && !is_at(j, i - 1, "from join"));
+        reads = (is_whole_row || (is_among(j, i, j->changes.columns) && !is_at(j, i - 1, "as") &&
+                                  !is_at(j, i + 1, "("))) &&
+                !is_at(j, i + 1, ".") &&
+                (!is_at(j, i - 1, ".") || selection_is_name(j->tokens.at[i - 2], alias));
+    }
+    return reads;
+}
+
 /* In a subquery: a table that may lose rows. */
 static bool may_shrink(const struct judge *j, long i)
 {
     const struct dr_sql_selection *s = j->selection;
     const json_t *parts = json_object_get(j->doubts, "part");
     const bool runs_triggers =
-        s->allows_triggers &&
+        s->allows_triggers && s->mask == NULL &&
         (s->other_tables != NULL || dr_sql_table_fires(j->table, DR_SQL_ON_DELETE));
     bool is_part_purged = s->other_tables != NULL;
     for (size_t k = 0; k < json_array_size(parts); k++) {
@@ -204,25 +268,11 @@ static bool stays_true(const struct judge *j, struct span t)
            (open - 3 == t.from || (open - 5 == t.from && is_at(j, t.from + 1, ".")));
 }
 
-/* Whether the job is a mask, and changes nothing that the expression names. */
-static bool masks_other_columns(const struct judge *j)
-{
-    const char *mask = j->selection->mask;
-    bool is_apart = mask != NULL && !dr_sql_table_fires(j->table, DR_SQL_ON_UPDATE);
-    for (uint32_t i = 0; is_apart && i < j->table->column_count; i++) {
-        const struct dr_sql_column *c = &j->table->column[i];
-        is_apart = !dr_sql_has_name(j->text, c->name) ||
-                   !(c->is_generated || c->is_stamped || dr_sql_has_name(mask, c->name));
-    }
-    return is_apart;
-}
-
 static void assign_roles(const struct judge *j, struct selection_role *role)
 {
-    const bool is_apart = masks_other_columns(j);
     for (long i = 0; i < j->tokens.count; i++) {
         role[i].is_unsteady = is_unsteady(j, i) || is_reset(j, i, true, true) || is_in_table(j, i);
-        role[i].changes = !is_apart && may_shrink(j, i);
+        role[i].changes = j->selection->mask != NULL ? reads_changed(j, i) : may_shrink(j, i);
         role[i].is_opaque = is_opaque(j, i) || (is_at(j, i - 1, ".") && is_opaque(j, i - 2));
     }
 }
@@ -281,11 +331,13 @@ static bool may_ask_again(struct judge *j, struct span t)
 {
     const bool is_query = has_subquery(j, t);
     long used = -1, read = -1;
+    bool only_shrinks = true;
     for (long i = t.from; used < 0 && i < t.upto; i++) {
         if (is_unsteady(j, i) || is_reset(j, i, is_query, false) || (is_query && is_opaque(j, i))) {
             used = i;
         }
-        read = read < 0 && is_query && may_shrink(j, i) ? i : read;
+        only_shrinks &= j->selection->mask == NULL || !j->verdict->role[i].changes;
+        read = read < 0 && is_query && (may_shrink(j, i) || !only_shrinks) ? i : read;
     }
     if (used < 0 && read < 0) {
         return true;
@@ -296,7 +348,7 @@ static bool may_ask_again(struct judge *j, struct span t)
     if (j->verdict->why == NULL) {
         j->verdict->why = dr_arena_printf(j->arena, "the expression %s", doubt);
     }
-    return may_read_rows(j, t) && prove(j, t, used < 0, doubt);
+    return may_read_rows(j, t) && prove(j, t, used < 0 && only_shrinks, doubt);
 }
 
 static void judge_term(struct judge *j, struct span t)
@@ -397,6 +449,17 @@ static void *alloc_zeroed(struct dr_arena *a, size_t bytes)
     return memset(dr_arena_alloc(a, bytes), 0, bytes);
 }
 
+static enum dr_code read_changes(struct dr_sqldb *db, struct judge *j, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, j->arena, err);
+    if (x.is_pg && json_object_size(j->doubts) > 0) {
+        dr_sql_bind_text(&x, j->table->quoted);
+        j->relatives = dr_sql_string(&x, "%s", postgres_relatives_sql);
+    }
+    DR_TRY(x.rc);
+    return dr_sql_find_changes(db, j->table, j->selection->mask, j->arena, &j->changes, err);
+}
+
 /* Appends the definitions of the views to the tokens, and gives each token its role. */
 static enum dr_code read_roles(struct dr_sqldb *db, struct judge *j, struct dr_err *err)
 {
@@ -421,6 +484,7 @@ static enum dr_code read_roles(struct dr_sqldb *db, struct judge *j, struct dr_e
     v->has_views = count > 0;
     v->is_grouped = alloc_zeroed(j->arena, j->table->column_count + 1);
     v->role = alloc_zeroed(j->arena, ((size_t)j->tokens.count + 1) * sizeof *v->role);
+    DR_TRY(j->selection->mask != NULL ? read_changes(db, j, err) : DR_OK);
     assign_roles(j, v->role);
     for (size_t k = 0; k < count; k++) {
         v->role[name[k]].definition = definition[k];
@@ -446,4 +510,71 @@ enum dr_code selection_judge(struct dr_sqldb *db, const struct dr_sql_selection 
         selection_mark_new_rows(db, s->links, t, a, out);
     }
     return DR_OK;
+}
+
+/* ---- the values of an update ---- */
+
+/* Whether a stored function, or what it calls in turn, may read what the update changes. Its code
+ * is in any language, so only the words count. */
+static bool calls_reader(struct dr_sql_script *x, struct judge j, const char *name)
+{
+    const char *code = name;
+    for (const char *known = ""; x->dialect != DR_SQL_SQLITE && strlen(code) > strlen(known);) {
+        known = code;
+        code = name;
+        dr_sql_bind_text(x, known);
+        const struct dr_sql_rows rows =
+            dr_sql_query(x, "%s", x->is_pg ? postgres_routines_sql : mariadb_routines_sql);
+        for (size_t k = 0; k < rows.count; k++) {
+            if (dr_sql_has_name(known, dr_sql_cell(&rows, k, 0))) {
+                code = dr_sql_format(x, "%s %s", code, dr_sql_cell(&rows, k, 1));
+            }
+        }
+    }
+    bool is_unsafe = false;
+    selection_tokens_read(code + strlen(name), j.arena, &j.tokens);
+    for (long i = 0; i < j.tokens.count; i++) {
+        is_unsafe |= is_at(&j, i, "execute") || reads_changed(&j, i);
+    }
+    return is_unsafe;
+}
+
+enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, struct dr_err *err)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, s->arena, err);
+    const struct dr_sql_selection update = {.mask = mask};
+    DR_AUTO(json) json_t *doubts = json_object();
+    struct selection_verdict v = {0};
+    struct judge j = {&update, s->table, s->arena, s->text, .doubts = doubts, .verdict = &v};
+    selection_tokens_read(s->text, s->arena, &j.tokens);
+    const struct span all = {0, j.tokens.count};
+    DR_TRY(read_roles(s->db, &j, err));
+    for (long i = 0; i < j.tokens.count; i++) {
+        v.role[i].is_unsteady = is_in_table(&j, i); /* chance does not depend on the batches */
+    }
+    struct selection_proof p = {j.table, NULL,    &j.tokens,
+                                v.role,  j.arena, .is_grouped = v.is_grouped};
+    selection_prove(&p, all);
+    for (long i = 0; dr_sql_ok(&x) && i < j.tokens.count; i++) {
+        const char *name = selection_name(j.tokens.at[i], j.arena);
+        const bool is_mysql = s->dialect == DR_SQL_MARIADB;
+        const char *why =
+            v.role[i].changes && (p.is_unknown || p.reads_others)
+                ? "is read while the update changes it"
+            : is_mysql && is_at(&j, i - 1, "@") && !is_at(&j, i, "@") && !is_at(&j, i - 2, "@")
+                ? "is a user variable"
+            : is_mysql && is_doubted(&j, "view", i) && is_at(&j, i - 1, "from join , .") &&
+                    !is_at(&j, i + 1, ".") && v.role[i].definition == 0
+                ? "is a view whose definition this login may not see"
+            : is_unsteady_call(&j, i) && calls_reader(&x, j, name)
+                ? "may read what the update changes, or has code that drover cannot read"
+                : NULL;
+        if (why != NULL) {
+            dr_sql_fail(&x, DR_REFUSED,
+                        "set: %s %s, so the result could depend on the batches; compute the values "
+                        "into another table first, and read them there",
+                        name, why);
+        }
+    }
+    return x.rc;
 }

@@ -41,7 +41,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
 {
     static const char *const refused[] = {NULL};
     struct mongodb_mask *m = r->details;
-    DR_TRY(dr_request_read_mask(jr, r, refused, &m->masks, err));
+    DR_TRY(dr_request_refuse_keys(jr, r, refused, err));
+    DR_TRY(dr_request_read_mask(jr, r, &m->masks, err));
     return dr_mongodb_purge_parse(jr, r, err);
 }
 

@@ -12,18 +12,7 @@
 #include "sql/rows/mask.h"
 
 static const struct dr_option options[] = {
-    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
-     .key = "store", .is_url = true, .is_required = true},
-    DR_OPTION_SQL_DATABASE,
-    {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
-     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
-    DR_OPTION_MASK,
-    DR_OPTIONS_SQL_SELECTION,
-    DR_OPTION_SQL_KEY,
-    DR_OPTION_SQL_REPLICA,
-    DR_OPTIONS_SQL_GUARDS,
-    DR_OPTIONS_SQL_CONSENT,
-    DR_OPTIONS_ERASE,
+    DR_OPTIONS_SQL_CHANGE(DR_OPTION_MASK),
     {0},
 };
 
@@ -59,19 +48,10 @@ struct sql_mask {
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
-    static const char *const refused[] = {"mode",          "hold_days",  "hold_until",      "dest",
-                                          "dest_database", "dest_table", "drop_partitions", NULL};
     struct sql_mask *m = r->details;
     const json_t *ignored = NULL;
     (void)dr_jr_any(jr, "unmasked", false, &ignored); /* every survey replaces it */
-    DR_TRY(dr_request_read_mask(jr, r, refused, &m->survey.masks, err));
-    if (dr_sql_purge_is_sharded(r)) {
-        return dr_fail(
-            err, DR_INPUT,
-            "%s.store: a table that drover has sharded cannot be masked; delete the rows, "
-            "or gather the table first",
-            jr->path);
-    }
+    DR_TRY(dr_request_read_mask(jr, r, &m->survey.masks, err));
     return dr_sql_purge_parse(jr, r, err);
 }
 

@@ -107,6 +107,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->list = p->list;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
+    s->tells_nulls = s->unmasked != NULL && !r->is_preview && !r->is_rehearsed; /* not an erasure */
+    s->is_routine = r->is_policy || r->earlier_items > 0;
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;
@@ -324,7 +326,7 @@ enum dr_code dr_sql_purge_resolve_fixed(struct dr_request *r, const struct dr_su
                          json_object_get(json_object_get(r->json, "moment"), "warnings"));
     if (p->fixed.why != NULL && p->key_count > 0) {
         dr_warn(r->warnings, DR_WARN_REMARK,
-                "fixed keys are deleted in the order of the table's own key");
+                "fixed keys are taken in the order of the table's own key");
     }
     if (r->mask == NULL && p->where == NULL && r->age == NULL && p->fixed.found < p->fixed.listed) {
         dr_warn(r->warnings, DR_WARN_NOT_FOUND,

@@ -94,7 +94,8 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     const char *mode = dr_json_get_text(d->job, "mode");
     const char *list = dr_json_get_text(d->given, "keys-from");
     if ((mode == NULL || strcmp(mode, "rows") == 0) && json_object_get(d->job, "where") == NULL &&
-        list == NULL && json_object_get(d->job, "older_than") == NULL &&
+        list == NULL && json_object_get(d->job, "set") == NULL &&
+        json_object_get(d->job, "older_than") == NULL &&
         json_object_get(d->job, "keep_newest") == NULL) {
         return dr_fail(err, DR_USAGE,
                        "drover sql purge needs --where, --older-than, --keep-newest or "

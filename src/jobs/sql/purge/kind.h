@@ -34,6 +34,7 @@ static inline struct dr_sql_purge *dr_sql_purge_of(const struct dr_request *r)
     return r->details;
 }
 
+enum dr_dialect dr_sql_purge_dialect(const struct dr_request *r);
 /* Sets r->database from the key "database", or else to the default of the store's URL. */
 enum dr_code dr_sql_purge_read_database(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);

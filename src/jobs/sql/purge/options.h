@@ -41,6 +41,16 @@
     {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG, \
      .key = "whole_collection", .shown_as = "allow-all"}
 
+/* All options of a kind that changes rows, with its own. */
+#define DR_OPTIONS_SQL_CHANGE(...) \
+    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT, \
+     .key = "store", .is_url = true, .is_required = true}, \
+    DR_OPTION_SQL_DATABASE, \
+    {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table", \
+     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET}, \
+    __VA_ARGS__, DR_OPTIONS_SQL_SELECTION, DR_OPTION_SQL_KEY, DR_OPTION_SQL_REPLICA, \
+    DR_OPTIONS_SQL_GUARDS, DR_OPTIONS_SQL_CONSENT, DR_OPTIONS_ERASE
+
 /* What --keys-from becomes, in a new job and in a stored one. */
 #define DR_KEYS_SQL_LIST \
     {.key = "keys", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_FEWER_ITEMS}, \

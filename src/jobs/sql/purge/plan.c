@@ -78,8 +78,8 @@ static enum dr_code guard_all(struct dr_plan *p, const struct dr_collection *c,
     if (p->request->mask != NULL) {
         return DR_REFUSE_WITHOUT(
             DR_CONSENT_ALL, err,
-            "%s: all %s rows would be masked; set \"whole_collection\": true if that is intended",
-            p->target, dr_plan_count_text(p, c->rows_total));
+            "%s: all %s rows would be %s; set \"whole_collection\": true if that is intended",
+            p->target, dr_plan_count_text(p, c->rows_total), p->request->kind->say.done);
     }
     return DR_REFUSE_WITHOUT(
         DR_CONSENT_ALL, err,
@@ -284,7 +284,10 @@ static enum dr_code plan_rows(struct dr_plan *p, const struct dr_collection *c,
         w->part.strategy = f->serves ? DR_BY_INDEXED : DR_BY_FULL_SCAN;
         w->part.why = "no steps";
         dr_warn(w->part.warnings, DR_WARN_SKIPPED, "%s",
-                c->rows_held > 0 ? "only held rows match" : "no row matches");
+                c->rows_held > 0 ? "only held rows match"
+                : json_object_get(p->request->json, "mask") != NULL
+                    ? "no selected row has a value to mask"
+                    : "no row matches");
         return DR_OK;
     }
     DR_TRY(guard_all(p, c, f, err));

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/url.h"
 #include "base/words.h"
+#include "engine/plan/mask.h"
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqltext.h"
 #include "store/command.h"
@@ -24,6 +25,13 @@ static bool has_engine(const char *url, const char *engines)
 {
     const char *found = url == NULL ? NULL : dr_url_engine(url);
     return found != NULL && dr_is_listed(found, engines);
+}
+
+enum dr_dialect dr_sql_purge_dialect(const struct dr_request *r)
+{
+    return has_engine(r->store_url, "postgres") ? DR_SQL_POSTGRES
+           : has_engine(r->store_url, "mysql")  ? DR_SQL_MARIADB
+                                                : DR_SQL_SQLITE;
 }
 
 /* The database when the job names none: the URL's, which for PostgreSQL means its schema. */
@@ -65,7 +73,9 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
     const char *text = NULL;
     struct dr_sql_purge *p = r->details;
     bool is_rows = p->mode == DR_SQL_ROWS;
-    if (!dr_jr_string(jr, "where", is_rows && !p->is_listed && r->age == NULL, &text)) {
+    const bool is_needed = is_rows && !p->is_listed && r->age == NULL;
+    if (!dr_jr_string(jr, "where", is_needed && !dr_mask_is_update(r->mask), &text)) {
+        p->where = is_needed ? DR_SQL_EVERY_ROW : NULL;
         return jr->rc;
     }
     (void)snprintf(where, sizeof where, "%.460s.where", jr->path);
@@ -73,9 +83,7 @@ static enum dr_code read_where(struct dr_jr *jr, struct dr_request *r, struct dr
         return dr_fail(err, DR_INPUT, "%s: mode \"%s\" applies to the whole table; leave it out",
                        where, p->mode == DR_SQL_DROP ? "drop" : "truncate");
     }
-    const enum dr_dialect dialect = has_engine(r->store_url, "postgres") ? DR_SQL_POSTGRES
-                                    : has_engine(r->store_url, "mysql")  ? DR_SQL_MARIADB
-                                                                         : DR_SQL_SQLITE;
+    const enum dr_dialect dialect = dr_sql_purge_dialect(r);
     enum dr_code rc = dr_sql_translate_somehow(dialect, where, text, r->arena, &p->where, err);
     if (rc == DR_INPUT && dr_sql_purge_is_sharded(r) && /* its nodes check it again */
         (dr_sql_translate_somehow(DR_SQL_POSTGRES, where, text, r->arena, &p->where, NULL) ==
@@ -264,6 +272,20 @@ static enum dr_code normalise(const struct dr_jr *jr, struct dr_request *r, stru
     return dr_json_set(r->json, "hold_until", until, err);
 }
 
+/* For a mask or an update. */
+static enum dr_code check_change(const struct dr_jr *jr, const struct dr_request *r,
+                                 struct dr_err *err)
+{
+    static const char *const refused[] = {"mode",          "hold_days",  "hold_until",      "dest",
+                                          "dest_database", "dest_table", "drop_partitions", NULL};
+    if (dr_sql_purge_is_sharded(r)) {
+        return dr_fail(err, DR_INPUT,
+                       "%s.store: a table that drover has sharded cannot be %s; gather it first",
+                       jr->path, r->kind->say.done);
+    }
+    return dr_request_refuse_keys(jr, r, refused, err);
+}
+
 enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct dr_sql_purge *p = r->details;
@@ -274,6 +296,7 @@ enum dr_code dr_sql_purge_parse(struct dr_jr *jr, struct dr_request *r, struct d
     (void)dr_jr_any(jr, "last_key", false, &ignored);
     (void)dr_jr_any(jr, "moment", false, &ignored); /* every survey replaces it */
     DR_TRY(jr->rc);
+    DR_TRY(r->mask != NULL ? check_change(jr, r, err) : DR_OK);
     DR_TRY(dr_sql_purge_read_sharded(jr, r, err));
     if (!has_engine(r->store_url, "mysql postgres sqlite") && !dr_sql_purge_is_sharded(r)) {
         return dr_fail(err, DR_INPUT,

@@ -6,24 +6,21 @@
 #include <string.h>
 #include <text/jobs/sql/update/schema.yaml.h>
 
-#include "base/words.h"
+#include "base/json_build.h"
+#include "data/consent.h"
+#include "data/warning.h"
+#include "engine/plan/builder.h"
+#include "jobs/sql/purge/access.h"
 #include "jobs/sql/purge/options.h"
-#include "store/mask.h"
+#include "sql/db/sqldb_spare.h"
+#include "sql/rows/mask.h"
+#include "sql/select/assign.h"
+#include "sql/text/sqltext.h"
 
 static const struct dr_option options[] = {
-    {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT,
-     .key = "store", .is_url = true, .is_required = true},
-    DR_OPTION_SQL_DATABASE,
-    {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table",
-     .is_required = true, .shown = 1, .traits = DR_KEY_TARGET},
-    {"set", "COL=EXPR", "a new value, \"cents = price * 100\"; may be repeated", DR_OPT_TEXT,
-     .key = "set", .is_many = true, .is_required = true, .shown = 6, .traits = DR_KEY_SELECTS},
-    DR_OPTIONS_SQL_SELECTION,
-    DR_OPTION_SQL_KEY,
-    DR_OPTION_SQL_REPLICA,
-    DR_OPTIONS_SQL_GUARDS,
-    DR_OPTIONS_SQL_CONSENT,
-    DR_OPTIONS_ERASE,
+    DR_OPTIONS_SQL_CHANGE(
+        {"set", "COL=EXPR", "a new value, \"cents = price * 100\"; may be repeated", DR_OPT_TEXT,
+         .key = "set", .is_many = true, .is_required = true, .shown = 6, .traits = DR_KEY_SELECTS}),
     {0},
 };
 
@@ -35,52 +32,170 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 static const struct dr_form form = {
     .command = "sql update",
     .summary = "update rows of an SQL table (short form of run)",
-    .help = "Builds a sql.update job and runs it (docs/guides/update.md).",
+    .help = "Builds a sql.update job and runs it. The rows are selected as for sql purge, or all "
+            "with --allow-all. --set takes any expression of the database. Each row is changed "
+            "exactly once, and a rollback puts the old values back (docs/guides/update.md).",
     .options = options,
     .finish = finish,
 };
 
+struct sql_update {
+    struct dr_sql_purge purge; /* first, for the functions of that kind */
+    struct dr_sql_mask_survey survey;
+    bool may_stop_matching; /* the condition reads a column that gets a final value */
+};
+
+/* "set" as a list of texts. It is empty or NULL if "set" has none of its forms. */
+static json_t *list_assignments(json_t *set, enum dr_dialect dialect)
+{
+    json_t *list = json_is_string(set) ? json_pack("[O]", set) : json_array(), *value;
+    const char *name, quote = dialect == DR_SQL_MARIADB ? '`' : '"';
+    for (size_t i = 0; (value = json_array_get(set, i)) != NULL; i++) {
+        dr_json_push(&list, json_is_string(value) ? json_incref(value) : NULL);
+    }
+    json_object_foreach(set, name, value)
+    {
+        DR_AUTO(free) char *literal = dr_json_text(value);
+        const char *text = json_is_string(value) ? json_string_value(value) : literal;
+        const bool is_good =
+            !json_is_array(value) && !json_is_object(value) && !strchr(name, quote);
+        dr_json_push(&list, is_good ? json_sprintf("%c%s%c = %s", quote, name, quote, text) : NULL);
+    }
+    return list;
+}
+
+/* Gives each assigned column a computed mask. */
+static enum dr_code read_set(const struct dr_request *r, const json_t *list, struct dr_sql_set *s,
+                             struct dr_err *err)
+{
+    struct sql_update *u = r->details;
+    struct dr_masks *m = &u->survey.masks;
+    DR_AUTO(json) json_t *columns = s->columns = json_object();
+    DR_TRY(dr_sql_set_read(s, list, err));
+    *m =
+        (struct dr_masks){0, dr_arena_alloc(r->arena, json_object_size(columns) * sizeof *m->mask)};
+    for (void *at = json_object_iter(columns); at; at = json_object_iter_next(columns, at)) {
+        const char *name = dr_arena_strdup(r->arena, json_object_iter_key(at));
+        m->mask[m->count++] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
+        u->may_stop_matching |= !dr_json_get_flag(columns, name) &&
+                                dr_sql_has_name(dr_json_get_string(r->json, "where"), name);
+    }
+    return DR_OK;
+}
+
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
+    struct sql_update *u = r->details;
+    struct dr_sql_set s = {.dialect = dr_sql_purge_dialect(r), .arena = r->arena};
     const json_t *set = NULL;
     (void)dr_jr_any(jr, "assignments", false, &set); /* every survey replaces it */
-    (void)dr_jr_array(jr, "set", true, DR_MASKS_MAX, &set);
-    DR_TRY(jr->rc);
-    struct dr_masks m = {.mask = dr_arena_alloc(r->arena, DR_MASKS_MAX * sizeof *m.mask)};
-    for (; m.count < json_array_size(set); m.count++) {
-        const char *text = dr_or_empty(json_string_value(json_array_get(set, m.count)));
-        m.mask[m.count] =
-            (struct dr_mask){dr_arena_printf(r->arena, "%.*s", (int)strcspn(text, " ="), text),
-                             DR_MASK_COMPUTED, ""};
+    DR_TRY(dr_jr_any(jr, "set", true, &set) ? DR_OK : jr->rc);
+    DR_AUTO(json) json_t *list = list_assignments((json_t *)set, s.dialect);
+    struct dr_err why = {.msg = "set: expected assignments, as in [\"cents = price * 100\"]"};
+    if (json_array_size(list) == 0 || read_set(r, list, &s, &why) != DR_OK) {
+        return dr_fail(err, DR_INPUT, "%s.%s", jr->path, why.msg);
     }
-    r->mask = dr_masks_text(&m, r->arena);
-    return dr_sql_purge_parse(jr, r, err);
+    r->mask = dr_masks_text(&u->survey.masks, r->arena);
+    DR_TRY(dr_sql_purge_parse(jr, r, err));
+    return dr_json_set(r->json, "set", json_incref(list), err);
+}
+
+static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
+{
+    if (r->irreversible) {
+        return dr_fail(err, DR_REFUSED,
+                       "an update needs its archive to change each row exactly once; instead of "
+                       "\"irreversible\", set \"archive_days\": 1");
+    }
+    if (dr_sql_purge_of(r)->where && !json_object_get(r->json, "where") && !r->whole_collection) {
+        return DR_REFUSE_WITHOUT(DR_CONSENT_ALL, err,
+                                 "without \"where\", every row would be updated; set "
+                                 "\"whole_collection\": true if that is intended");
+    }
+    return DR_OK;
+}
+
+/* Runs before the survey of the rows, and again with its moment. */
+static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, const json_t *moment,
+                              struct dr_err *err)
+{
+    struct sql_update *u = r->details;
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    DR_TRY(dr_sql_table_read(db, r->database, u->purge.table, 0, &t, err));
+    struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena};
+    DR_TRY(read_set(r, json_object_get(r->json, "set"), &s, err));
+    const enum dr_code rc = moment == NULL ? dr_sql_mask_survey(db, &u->survey, r->arena, err)
+                                           : dr_sql_set_fix(&s, r->mask, moment, err);
+    DR_TRY(rc == DR_DENIED && u->survey.is_reader ? DR_OK : rc);
+    return dr_json_set(r->json, "assignments", json_string(s.text), err);
+}
+
+static enum dr_code visit(const struct dr_request *r, const json_t *moment, struct dr_err *err)
+{
+    struct dr_sqldb *db = NULL;
+    DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
+    const enum dr_code rc = check_set(r, db, moment, err);
+    dr_sqldb_close(db);
+    return dr_sql_purge_suggest_tables(r, rc, err);
 }
 
 static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
                            struct dr_survey **out, struct dr_err *err)
 {
-    const json_t *set = json_object_get(r->json, "set");
-    DR_AUTO(str) struct dr_str text = {0};
-    for (size_t i = 0; i < json_array_size(set); i++) {
-        dr_str_addf(&text, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(set, i)));
-    }
-    DR_TRY(dr_json_set(r->json, "assignments", json_string(dr_str_text(&text)), err));
+    struct sql_update *u = r->details;
+    (void)json_object_set_new(r->json, "where", json_string(u->purge.where)); /* if it has one */
+    DR_TRY(dr_sql_purge_find_table(r, store, err));
+    u->survey = (struct dr_sql_mask_survey){r->database, u->purge.table, .warnings = r->warnings};
+    DR_TRY(dr_sql_purge_check_reader(r, &u->survey.is_reader, err));
+    DR_TRY(visit(r, NULL, err));
+    ((struct dr_request *)r)->mask = dr_masks_text(&u->survey.masks, r->arena);
     return dr_sql_purge_survey(r, store, out, err);
+}
+
+/* One pass reads no more than the plain UPDATE, and a backfill or a join may well select all rows.
+ */
+static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, struct dr_err *err)
+{
+    const struct sql_update *u = r->details;
+    const char *where = dr_json_get_string(r->json, "where");
+    r->allow_scan |= !r->is_policy;
+    r->whole_collection |= !r->is_policy && !dr_sql_has_name(where, "not exists") &&
+                           (dr_sql_has_name(where, "exists") ||
+                            (u->may_stop_matching && dr_sql_has_name(where, "is null")));
+    r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
+    if (!u->may_stop_matching && (r->is_policy || r->earlier_items > 0 || r->run_time_s > 0)) {
+        dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
+                "updated rows may still match, and each run changes those again; let the condition "
+                "leave them out");
+    }
+    DR_TRY(dr_sql_purge_resolve(r, s, err));
+    return visit(r, json_object_get(r->json, "moment"), err);
+}
+
+static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
+{
+    const json_t *list = json_object_get(p->request->json, "set");
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        dr_plan_add_scope(p, "set", "%s", json_string_value(json_array_get(list, i)));
+    }
+    dr_json_put(&p->extra, "examples", json_array());
+    return dr_sql_purge_plan(p, err);
 }
 
 const struct dr_kind dr_sql_update_kind = {
     .name = "sql.update",
     .summary = "Update the selected rows of an SQL table",
     .say = {"update", "updates", "updated", "rows"},
+    .policy = {.engines = "sqlite mysql postgres", .keys = "set", .table_key = "table"},
     .schema = schema_yaml,
     .form = &form,
     .keys = dr_sql_purge_keys,
     .has_own_database = true,
     .needs_spec = true,
-    .details_bytes = sizeof(struct dr_sql_purge),
+    .details_bytes = sizeof(struct sql_update),
     .parse = parse,
+    .guard = guard,
     .survey = survey,
-    .resolve = dr_sql_purge_resolve,
-    .plan = dr_sql_purge_plan,
+    .resolve = resolve,
+    .plan = plan,
 };
