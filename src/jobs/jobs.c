@@ -20,6 +20,7 @@
     X(dr_qdrant_promote_kind)                                                                      \
     X(dr_s3_purge_kind)                                                                            \
     X(dr_subject_erase_kind)                                                                       \
+    X(dr_sql_run_kind)                                                                             \
     X(dr_archive_restore_kind)
 
 #define DECLARE(kind) extern const struct dr_kind kind;

@@ -301,3 +301,20 @@ enum dr_code dr_child_batch(const struct dr_context *context, const struct dr_st
     report->is_done = true;
     return DR_OK;
 }
+
+enum dr_code dr_child_open(const struct dr_context *context, struct dr_store *store,
+                           void **impl_out, struct dr_err *err)
+{
+    *impl_out = dr_memdup(context != NULL ? context : &(struct dr_context){0}, sizeof *context);
+    return DR_OK;
+}
+
+static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct dr_lease *lease,
+                              const struct dr_budget *budget, struct dr_cursor *cursor,
+                              struct dr_step_report *report, struct dr_err *err)
+{
+    return dr_child_batch(impl, env, lease, report, NULL, err);
+}
+
+const struct dr_runner dr_child_runner = {JOB_KEY, .needs_folder = true, .obeys_legal_holds = true,
+                                          .open = dr_child_open, .batch = run_batch};

@@ -259,14 +259,32 @@ static enum dr_code check_live(const struct dr_context *context, const struct dr
     return DR_OK;
 }
 
+/* A kind's `locate` may leave a job of another kind in r->json, which then takes its place. */
+static enum dr_code locate(const struct dr_job_rules *rules, const struct dr_context *context,
+                           struct dr_prepared *p, struct dr_err *err)
+{
+    struct dr_request *given = p->request, *made = NULL;
+    DR_TRY(given->kind->locate == NULL ? DR_OK : given->kind->locate(given, context, err));
+    if (given->kind->locate == NULL || dr_json_has_text(given->json, "kind", given->kind->name)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_request_parse(given->json, "job", &made, err));
+    made->planned_at = given->planned_at;
+    made->is_dry_run = given->is_dry_run;
+    dr_warnings_add_all(made->warnings, given->warnings);
+    dr_request_destroy(given);
+    p->request = made;
+    return dr_request_guard(made, &rules->protect, err);
+}
+
 static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
                                     const struct dr_context *context, struct dr_prepared *p,
                                     enum dr_error_source *place_out, struct dr_err *err)
 {
     char shown[URL_BYTES];
     *place_out = DR_AT_STORE;
+    DR_TRY(locate(rules, context, p, err));
     const struct dr_kind *kind = p->request->kind;
-    DR_TRY(kind->locate == NULL ? DR_OK : kind->locate(p->request, context, err));
     if (context != NULL && context->queue != NULL && dr_queue_is_shared(context->queue)) {
         warn_of_files(p->request);
     }

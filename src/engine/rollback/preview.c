@@ -310,6 +310,12 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
             (void)json_object_set_new(p->undo.restore.parents, table, json_true());
         }
     }
+    if (p->sum.conflicts > 0 && !dr_uid_is_private(p->rollback->op.uid)) {
+        const char *note = "a dry run tries each statement alone, so it also lists as conflicts "
+                           "the rows that a later one changed; the rollback restores those";
+        dr_json_push(&p->undo.restore.differences,
+                     json_pack("{s:s, s:s}", "kind", "parts", "warning", note));
+    }
     return DR_OK;
 }
 

@@ -528,14 +528,6 @@ static enum dr_code run_batch(void *impl, const struct dr_step_env *env, struct 
     return rc;
 }
 
-static enum dr_code open_runner(const struct dr_context *context, struct dr_store *store,
-                                void **impl_out, struct dr_err *err)
-{
-    const struct dr_context none = {0};
-    *impl_out = dr_memdup(context != NULL ? context : &none, sizeof none);
-    return DR_OK;
-}
-
 /* The search has surveyed the stores already. */
 static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out, struct dr_err *err)
 {
@@ -544,19 +536,11 @@ static enum dr_code survey(void *impl, const char *spec, struct dr_survey **out,
     return DR_OK;
 }
 
-/* Each child has the brakes of its own store. */
-static enum dr_code health(void *impl, const char *node, struct dr_health *out, struct dr_err *err)
-{
-    out->is_ok = true;
-    return DR_OK;
-}
-
 const struct dr_runner subject_runner = {
     .name = SUBJECT_RUNNER,
     .obeys_legal_holds = true,
-    .open = open_runner,
+    .open = dr_child_open,
     .close = dr_free,
     .survey = survey,
-    .health = health,
     .batch = run_batch,
 };

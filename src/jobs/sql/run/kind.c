@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kind "sql.run". A job of one statement is replaced by the job that it means. With several,
+ * each is a child of this kind, and so is read again when its turn comes. Planning thread. */
+#include <string.h>
+#include <text/jobs/sql/run/schema.yaml.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/text.h"
+#include "data/consent.h"
+#include "engine/job/children.h"
+#include "engine/plan/builder.h"
+#include "engine/plan/warnings.h"
+#include "engine/request/parse.h"
+#include "jobs/sql/family_options.h"
+#include "jobs/sql/purge/options.h"
+#include "jobs/sql/run/statement.h"
+#include "sql/db/script.h"
+#include "sql/table/table.h"
+#include "sql/text/sqltext.h"
+
+enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
+
+struct run {
+    struct dr_request *request;
+    const struct dr_context *context;
+    struct dr_sql_script x;
+    struct dr_sql_run_reader reader;
+    json_t *statements; /* [{"line", "sql"}]; a preview adds "job" and "rows" */
+    json_t *current;    /* one of them */
+    json_t *changed;    /* the tables of earlier statements, as keys */
+};
+
+/* Runs a statement in the client's form. Returns its first value, or NULL. */
+static const char *ask(struct run *run, const char *sql)
+{
+    struct dr_sql_script *x = &run->x;
+    const char *translated = "";
+    if (dr_sql_ok(x)) {
+        x->rc = dr_sql_translate(&run->reader.reading, "sql", sql, x->arena, &translated, x->err);
+    }
+    return dr_sql_string(x, "%s", x->dialect == DR_SQL_SQLITE ? sql : translated);
+}
+#define ASK(run, ...) ask(run, dr_sql_format(&(run)->x, __VA_ARGS__))
+
+static bool accepts(void *arg, const char *from, const char *expression)
+{
+    struct run *run = arg;
+    (void)ASK(run, "EXPLAIN SELECT (%s) FROM %s", expression, from);
+    return !dr_sql_forgive(&run->x, DR_INPUT) && !dr_sql_forgive(&run->x, DR_NOT_FOUND);
+}
+
+static const char *quote(struct run *run, const char *name)
+{
+    return run->x.dialect == DR_SQL_MARIADB ? dr_sql_format(&run->x, "`%s`", name)
+                                            : dr_sql_name(&run->x, name);
+}
+
+/* A purge leaves a row that has children, whereas a DELETE cascades or fails. */
+static enum dr_code check_children(struct run *run, const struct dr_sql_run_statement *s,
+                                   const struct dr_sql_foreign_key *k, struct dr_err *err)
+{
+    const char *own = "", *other = "";
+    for (uint32_t i = 0; i < k->columns.count; i++) {
+        own = dr_sql_format(&run->x, "%s,%s", own, quote(run, k->parent_column[i]));
+        other = dr_sql_format(&run->x, "%s,%s", other, quote(run, k->child_column[i]));
+    }
+    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    if (*own == '\0' || !k->is_readable || k->is_implied || json_object_get(run->changed, child) ||
+        ASK(run,
+            "SELECT 1 FROM %s WHERE %s AND (%s) IN (SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE) "
+            "LIMIT 1",
+            s->from, s->where, own + 1, other + 1, quote(run, k->child_schema),
+            quote(run, k->child_table), k->is_self ? s->where : "1 = 0") == NULL) {
+        return run->x.rc;
+    }
+    return DR_REFUSE_WITHOUT(DR_CONSENT_CHILDREN, err,
+                             "rows of %s refer to the selected rows (on delete: %s); delete them "
+                             "in an earlier statement, or set \"with_children\": true",
+                             k->child_table, dr_sql_action_name(k->on_delete));
+}
+
+static enum dr_code check_partners(struct run *run, const struct dr_sql_run_statement *s,
+                                   const struct dr_sql_table *t, struct dr_err *err)
+{
+    const char *type = t->dialect == DR_SQL_MARIADB ? "BINARY" : "text";
+    const char *key = t->key.count > 0 ? "" : dr_sql_format(&run->x, ",%s.rowid", s->qualifier);
+    for (uint32_t i = 0; i < t->key.count; i++) {
+        key = dr_sql_format(&run->x, "%s,%s.%s", key, s->qualifier,
+                            quote(run, t->column[t->key.at[i]].name));
+    }
+    for (size_t i = 0; i < json_array_size(s->values); i++) {
+        const char *value = json_string_value(json_array_get(s->values, i));
+        if (ASK(run,
+                "SELECT 1 FROM %s GROUP BY %s HAVING count(DISTINCT CAST((%s) AS %s)) > 1 OR "
+                "count(%s) NOT IN (0, count(*)) LIMIT 1",
+                s->join, key + 1, value, type, value) != NULL) {
+            return dr_fail(err, DR_REFUSED,
+                           "a row of %s has several partners with different values of %s, and the "
+                           "server would pick any; narrow the join, or use min() or max()",
+                           s->table, value);
+        }
+    }
+    return run->x.rc;
+}
+
+/* Partners are looked up row by row. Each try times one row and then many, and subtracts. */
+static enum dr_code check_speed(struct run *run, const struct dr_sql_run_statement *s,
+                                struct dr_err *err)
+{
+    int64_t ms = 0;
+    for (int i = 0; i < 2 * TRIES && (i == 0 || i % 2 == 1 || ms >= TRIED_MS_MAX); i++) {
+        const dr_mono_ms began = dr_mono_now();
+        (void)ASK(run,
+                  "SELECT (SELECT count(*) FROM %s) FROM (SELECT * FROM %s WHERE %s LIMIT %d) %s",
+                  s->partners, s->from, s->own, 1 + i % 2 * TRIED_ROWS, s->qualifier);
+        ms = dr_mono_now() - began - i % 2 * ms;
+    }
+    (void)(dr_sql_forgive(&run->x, DR_INPUT) || dr_sql_forgive(&run->x, DR_NOT_FOUND)); /* rowid */
+    if (ms < TRIED_MS_MAX || ASK(run, "SELECT 1 FROM %s WHERE %s LIMIT 1 OFFSET %d", s->from,
+                                 s->own, (int)(LOOKUPS_MS_MAX / ms) * TRIED_ROWS) == NULL) {
+        return run->x.rc;
+    }
+    return DR_REFUSE_WITHOUT(DR_CONSENT_REPEATED_SCAN, err,
+                             "each row of %s takes a scan to find its partner; index the partner's "
+                             "side of the join, or set \"allow_scan\": true",
+                             s->table);
+}
+
+/* Turns `job`, which has one statement, into the job that it means. */
+static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
+{
+    struct dr_sql_script *x = &run->x;
+    DR_AUTO(json) json_t *set = json_array(), *values = json_array();
+    DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
+    struct dr_sql_run_statement s = {.set = set, .values = values};
+    const char *sql = dr_json_get_text(job, "sql");
+    DR_TRY(dr_sql_run_parse(&run->reader, sql, &s, err));
+    DR_TRY(x->rc);
+    (void)ASK(run, "EXPLAIN %s", sql);
+    (void)(run->request->is_dry_run && dr_sql_forgive(x, DR_DENIED));
+    if (x->is_pg) { /* by the search path */
+        s.schema = dr_sql_string(x,
+                                 "SELECT nspname FROM pg_namespace n JOIN pg_class c ON n.oid = "
+                                 "relnamespace WHERE c.oid = %s::regclass",
+                                 dr_sql_literal(x, s.from));
+    }
+    DR_TRY(x->rc);
+    DR_TRY(dr_sql_table_read(x->db, s.schema != NULL ? s.schema : run->request->database, s.table,
+                             DR_SQL_FOR_GUARDS, &t, err));
+    if (s.is_only && t->heirs.count + t->partitions.count > 0) {
+        return dr_fail(err, DR_INPUT, "ONLY cannot be kept, because tables inherit from %s",
+                       s.table);
+    }
+    if (!s.has_condition && !run->request->whole_collection) {
+        return DR_REFUSE_WITHOUT(
+            DR_CONSENT_ALL, err,
+            "the statement has no WHERE; set \"whole_collection\": true if that is intended");
+    }
+    const bool is_update = json_array_size(set) > 0;
+    const bool is_family =
+        !is_update && t->child_count > 0 && dr_json_get_flag(job, "with_children");
+    (void)json_object_del(job, "sql");
+    (void)json_object_del(job, is_family ? "" : "with_children");
+    const char *kind = is_update ? "sql.update" : is_family ? DR_SQL_FAMILY_NAME : "sql.purge";
+    json_t *made =
+        json_pack("{s:s, s:s, s:s, s:O*, s:s}", "kind", kind, "database", t->schema, "table",
+                  t->listed_name, "set", is_update ? set : NULL, "where", s.where);
+    DR_TRY(dr_json_set(run->current, "job", made, err));
+    (void)json_object_update(job, made);
+    const bool looks_up = json_array_size(values) > 0 || x->dialect == DR_SQL_SQLITE;
+    DR_TRY(s.partners && looks_up && !run->request->allow_scan ? check_speed(run, &s, err) : DR_OK);
+    for (uint32_t i = 0; !is_update && !is_family && i < t->child_count; i++) {
+        DR_TRY(check_children(run, &s, &t->child[i], err));
+    }
+    return t->key.count > 0 || x->dialect == DR_SQL_SQLITE ? check_partners(run, &s, t, err)
+                                                           : DR_OK; /* an update needs a key */
+}
+
+static enum dr_code preview(struct run *run, const json_t *job, struct dr_err *err)
+{
+    struct dr_prepared p = {0};
+    const enum dr_code rc = dr_child_preview(run->context, job, &p, err);
+    for (const struct dr_warning *w =
+             rc != DR_OK ? NULL : dr_warnings_first(dr_plan_warnings(p.plan, run->x.arena));
+         w != NULL; w = w->next) {
+        if (!w->is_hint &&
+            (w->code != DR_WARN_REFERENCED_ROWS || json_object_size(run->changed) == 0)) {
+            dr_warn(run->request->warnings, w->code, "%s: %s", p.plan->target, w->text);
+        }
+    }
+    (void)json_object_set_new(run->current, "rows",
+                              json_integer(rc == DR_OK ? (json_int_t)p.plan->estimated : 0));
+    dr_prepared_fini(&p);
+    return rc;
+}
+
+/* Earlier statements may remove the cause of a refusal, unless it also holds without any row. */
+static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err *err)
+{
+    const enum dr_code made = make_job(run, job, err);
+    const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
+    const char *table, *where = dr_json_get_text(job, "where");
+    json_t *unused;
+    bool may_pass = false;
+    DR_TRY(where == NULL ? rc : run->x.rc);
+    json_object_foreach(run->changed, table, unused)
+    {
+        may_pass |= (err->consent == DR_CONSENT_CHILDREN && made == DR_OK) ||
+                    (err->consent == DR_CONSENT_NONE &&
+                     dr_sql_has_name(dr_json_get_text(run->current, "sql"), table));
+    }
+    (void)json_object_set_new(run->changed, dr_json_get_text(job, "table"), json_true());
+    if (rc == DR_OK || !may_pass) {
+        return rc;
+    }
+    dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
+            "line %d can be counted and checked only after the statements before it",
+            (int)dr_json_get_integer(run->current, "line"));
+    dr_err_clear(err);
+    DR_TRY(dr_json_set(job, "where", json_sprintf("1 = 0 AND %s", where), err));
+    return preview(run, job, err);
+}
+
+static json_t *job_of(const struct dr_request *r, const json_t *statement)
+{
+    json_t *job = json_copy(r->json);
+    (void)json_object_set(job, "sql", json_object_get(statement, "sql"));
+    return job;
+}
+
+static enum dr_code read_statements(struct run *run, struct dr_err *err)
+{
+    struct dr_request *r = run->request;
+    DR_TRY(run->x.rc);
+    DR_TRY(dr_sql_run_split(&run->reader, dr_json_get_text(r->json, "sql"), run->statements,
+                            r->warnings, err));
+    const size_t count = json_array_size(run->statements);
+    if (count == 0 || count > DR_SQL_RUN_STATEMENTS_MAX) {
+        return dr_fail(err, DR_INPUT, "expected 1 to %d statements", DR_SQL_RUN_STATEMENTS_MAX);
+    }
+    for (size_t i = 0; i < count; i++) {
+        run->current = json_array_get(run->statements, i);
+        DR_AUTO(json) json_t *job = job_of(r, run->current);
+        const enum dr_code rc =
+            count == 1 ? make_job(run, job, err) : check_statement(run, job, err);
+        if (rc != DR_OK && !r->is_rehearsed) { /* a child's step names its line */
+            dr_wrap(err, "line %d", (int)dr_json_get_integer(run->current, "line"));
+        }
+        DR_TRY(rc);
+        if (count == 1) {
+            json_decref(r->json);
+            r->json = json_incref(job);
+        }
+    }
+    return DR_OK;
+}
+
+static enum dr_code locate(struct dr_request *r, const struct dr_context *context,
+                           struct dr_err *err)
+{
+    struct run *run = r->details;
+    struct dr_sqldb *db = NULL;
+    DR_AUTO(json) json_t *changed = json_object();
+    DR_TRY(dr_sqldb_open_any(r->store_url, &db, err));
+    const struct dr_sqldb_info *info = dr_sqldb_info(db);
+    *run = (struct run){r, context, dr_sql_script(db, r->arena, err), .changed = changed};
+    run->reader = (struct dr_sql_run_reader){
+        {.dialect = info->dialect, info->is_mysql}, r->arena, accepts, run};
+    run->statements = json_array();
+    if (info->dialect == DR_SQL_MARIADB) {
+        run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
+    }
+    run->x.is_verbatim = true;
+    run->x.zone = info->zone[0] != '\0' ? info->zone : NULL;
+    const enum dr_code rc = read_statements(run, err);
+    dr_sql_script_fini(&run->x);
+    dr_sqldb_close(db);
+    return rc;
+}
+
+static enum dr_code survey(const struct dr_request *r, struct dr_store *store,
+                           struct dr_survey **out, struct dr_err *err)
+{
+    *out = dr_memdup(&(struct dr_survey){.database = r->database}, sizeof **out);
+    return DR_OK;
+}
+
+static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
+{
+    const struct run *run = p->request->details;
+    uint64_t rows = 0;
+    for (uint32_t i = 0; i < json_array_size(run->statements); i++) {
+        const json_t *statement = json_array_get(run->statements, i);
+        DR_AUTO(json) json_t *job = job_of(p->request, statement);
+        /* These two guards have seen the preview, and must not stop a file half way. */
+        (void)json_object_update_new(job, json_pack("{s:b, s:b, s:{s:I}}", "allow_scan", 1,
+                                                    "whole_collection", 1, "tuning", "max_items",
+                                                    (json_int_t)p->request->tuning.max_items));
+        const struct dr_child child = {
+            "main", dr_plan_text(p, "line %d", (int)dr_json_get_integer(statement, "line")), i,
+            .job = job, .estimated = dr_json_get_count(statement, "rows")};
+        (void)dr_plan_add_child(p, &child);
+        dr_plan_add_scope(p, child.title, "%s selected now by %s",
+                          dr_plan_count_text(p, child.estimated),
+                          dr_plan_json_text(p, json_incref(json_object_get(statement, "job"))));
+        rows += child.estimated;
+    }
+    p->is_told_by_scope = true;
+    return p->request->tuning.max_items == 0 || rows <= p->request->tuning.max_items
+               ? DR_OK
+               : dr_fail(err, DR_REFUSED, "more rows are selected than \"max_items\" allows");
+}
+
+static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
+{
+    (void)dr_jr_string(jr, "store", true, &(const char *){NULL});
+    (void)dr_jr_string(jr, "sql", true, &(const char *){NULL});
+    (void)dr_jr_bool(jr, "with_children", false, &(bool){false});
+    (void)dr_jr_bool(jr, "allow_no_key", false, &(bool){false});
+    (void)dr_jr_any(jr, "replicas", false, &(const json_t *){NULL});
+    dr_request_read_sql_consent(jr, r);
+    return json_object_get(jr->object, "database") != NULL ? jr->rc
+                                                           : dr_sql_purge_read_database(jr, r, err);
+}
+
+static void release(void *details)
+{
+    json_decref(((struct run *)details)->statements);
+}
+
+/* A file in UTF-8 is taken as it is, because blanks at the end of a line may be part of a text. */
+static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
+{
+    const json_t *words = json_object_get(d->job, "sql");
+    const char *path = dr_json_get_text(d->given, "file"),
+               *word = json_string_value(json_is_array(words) ? json_array_get(words, 0) : words);
+    DR_AUTO(free) char *data = NULL, *decoded = NULL;
+    size_t bytes = json_array_size(words) + (path != NULL);
+    if (bytes > 1 || (word == NULL && path == NULL && isatty(STDIN_FILENO))) {
+        return dr_fail(err, DR_USAGE,
+                       "give the SQL as one argument in quotes, with --file, or on standard input");
+    }
+    if (word == NULL || (json_is_array(words) && strcmp(word, "-") == 0)) {
+        const enum dr_code rc = path != NULL && strcmp(path, "-") != 0
+                                    ? dr_file_load(path, DR_SQL_RUN_BYTES_MAX, &data, &bytes, err)
+                                    : dr_file_read_whole(STDIN_FILENO, "standard input",
+                                                         DR_SQL_RUN_BYTES_MAX, &data, &bytes, err);
+        DR_TRY(rc != DR_OK            ? DR_INPUT
+               : strlen(data) < bytes ? dr_text_decode("the SQL", data, bytes, &decoded, err)
+                                      : DR_OK);
+        word = decoded != NULL ? decoded : data;
+    }
+    return dr_json_set(d->job, "sql", json_string(word), err);
+}
+
+static const struct dr_option options[] = {
+    DR_OPTION_STORE,
+    {"file", "FILE", "read the statements from this file", .type = DR_OPT_TEXT},
+    {"with-children", NULL, "also delete all rows that depend on deleted ones", DR_OPT_FLAG,
+     .key = "with_children", .traits = DR_KEY_PLAIN},
+    DR_OPTION_SQL_REPLICA,
+    DR_OPTIONS_SQL_GUARDS,
+    DR_OPTIONS_SQL_CONSENT,
+    DR_OPTIONS_ERASE,
+    {0},
+};
+
+static const struct dr_form form = {
+    .command = "sql run",
+    .summary = "run DELETE and UPDATE statements in batches, with an undo",
+    .help = "Turns each statement into a sql.purge or sql.update job, shows it and runs it. Reads "
+            "the argument, --file or standard input: up to 10,000 statements and 2 MiB. Several "
+            "statements are one operation with one rollback, but not one transaction. A statement "
+            "without WHERE needs --allow-all.",
+    .options = options,
+    .name_key = "sql",
+    .name_word = "[STATEMENT]",
+    .takes_words = true,
+    .finish = finish,
+};
+
+const struct dr_kind dr_sql_run_kind = {
+    .name = "sql.run",
+    .summary = "Run DELETE and UPDATE statements",
+    .say = {"change", "changes", "changed", "rows"},
+    .schema = schema_yaml,
+    .form = &form,
+    .runner = &dr_child_runner,
+    .keys = (const struct dr_option[]){{.key = "sql", .traits = DR_KEY_PLAIN}, {0}},
+    .has_own_database = true,
+    .details_bytes = sizeof(struct run),
+    .parse = parse,
+    .locate = locate,
+    .survey = survey,
+    .plan = plan,
+    .release = release,
+};

@@ -1,0 +1,5 @@
+# SPDX-License-Identifier: Apache-2.0
+sql.run:
+  required: [sql]
+  properties:
+    sql: {<<: *text, description: DELETE and UPDATE statements with semicolons between them}

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# labels: long
+"""`sql run` leaves the tables as the plain statements leave their twins, and its rollback restores them.
+
+In the statements, ~ stands for the prefix of either set of tables. SEED=N chooses other joins.
+"""
+import json
+import os
+import pathlib
+import random
+import sys
+
+import paths  # noqa: F401
+from harness import KILLED, case, run_cases
+from sql_site import open_site
+
+ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
+IS_LONG = "--long" in sys.argv
+TABLES = {
+    "users": ("id int PRIMARY KEY, region varchar(9), level int", "n, nullif(n % 4, 0), n % 5", 20),
+    "orders": ("id int PRIMARY KEY, uid int, area varchar(9), price int DEFAULT 7", "n, nullif(n % 25, 0), 'x', n", 60),
+    "tags": ("tid int PRIMARY KEY, uid int, weight int", "n, n % 10, n % 10 * 2", 30),
+}
+COMMON = (
+    "WITH low AS (SELECT id FROM ~users WHERE level < 2) DELETE FROM ~orders WHERE uid IN (SELECT id FROM low)",
+    "DELETE FROM ~orders AS o WHERE EXISTS (SELECT 1 FROM ~users o WHERE o.id = uid AND o.level = 1) AND o.id > 9",
+)
+STANDARD = COMMON + (
+    "DELETE FROM ~orders AS o WHERE o.id > (SELECT min(~orders.id) FROM ~orders WHERE ~orders.uid = o.uid)",
+    'UPDATE ~ORDERS AS "o" SET "area" = "region" FROM ~users u WHERE u.id = O.uid AND "level" > 1',
+    "UPDATE ~users SET level = s.n FROM (SELECT uid, sum(price) n FROM ~orders GROUP BY uid) s WHERE s.uid = id",
+    "UPDATE ~orders AS o SET (area, price) = (SELECT region, level FROM ~users u WHERE u.id = o.uid) WHERE id < 40",
+    "UPDATE ~orders AS o SET price = ~orders.uid FROM ~orders WHERE ~orders.id = o.id + 1",
+    "WITH v(k, a) AS (VALUES (1, 'a;'), (2, 'b')) UPDATE ~orders SET area = v.a FROM v WHERE v.k = uid",
+)
+MYSQL = (
+    "DELETE a FROM ~orders a JOIN ~orders b ON a.uid = b.uid AND a.id > b.id",
+    "DELETE o.* FROM ~orders o LEFT JOIN ~users u ON u.id = o.uid WHERE u.id IS NULL # orphans",
+    "UPDATE ~orders a JOIN ~orders b ON b.id = a.id + 1 SET a.price = b.uid",
+    "DELETE FROM o USING ~users u, ~orders AS o WHERE u.id = o.uid AND level = 1",
+    'UPDATE `~orders` o JOIN ~users u ON u.id = o.uid SET o.uid = u.level, price = u.id, `area` = "price"',
+    "UPDATE ~orders LEFT JOIN ~tags USING (uid) SET price = coalesce(weight, uid), area = DEFAULT WHERE id > 3",
+    "UPDATE ~users u JOIN (SELECT uid, sum(price) n FROM ~orders GROUP BY uid) s ON s.uid = u.id SET u.level = s.n",
+    "UPDATE ~orders o SET o.price = o.price + 1, area = price WHERE o.id < 30",
+    "UPDATE ~orders o JOIN ~users u ON u.id = uid SET area = region, price = level WHERE area <> region OR price < 9",
+)
+FORMS = {"sqlite": STANDARD, "mariadb": MYSQL, "mysql": MYSQL + COMMON, "postgres": (
+    "DELETE FROM ONLY public.~orders a USING ~orders b WHERE a.uid = b.uid AND a.id > b.id",
+    "UPDATE ~orders o SET area = v.a, price = DEFAULT, uid = '3' FROM (VALUES (1, $$a';$$), (2, NULL)) AS v(k, a)"
+    " WHERE o.uid = v.k AND o.area IS DISTINCT FROM v.a AND o.id <> ALL (ARRAY[1, 2]) AND '{\"a\": 1}'::jsonb ? 'a'",
+) + STANDARD}
+
+
+def create(site, prefix):
+    site.sql("".join(
+        f"DROP TABLE IF EXISTS {prefix}{name}; CREATE TABLE {prefix}{name} ({columns}); INSERT INTO {prefix}{name}"
+        f" WITH RECURSIVE s(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < {rows}) SELECT {values} FROM s;"
+        for name, (columns, values, rows) in TABLES.items()))
+    return site.sql(dump(prefix))
+
+
+def dump(prefix=""):
+    return "".join(f"SELECT * FROM {prefix}{name} ORDER BY 1;" for name in TABLES)
+
+
+def run(site, *words, **expected):
+    return site.drover("sql", "run", "--url", site.url, "--yes", "--allow-scan", "--batch-max", "16", *words, **expected)
+
+
+def on_twin(site, sql):
+    return site.sql(f"BEGIN; {sql.replace('~', 'twin_')}\n; {dump('twin_')} ROLLBACK;")
+
+
+def generate(site, dice):
+    o = dice.choice(("o", "~orders", "~users"))
+    target = "~orders" if o == "~orders" else f"~orders AS {o}"
+    partner, on, value = dice.choice((
+        ("~users p", f"p.id = {o}.uid", "level"), ("~tags p", f"{o}.uid = p.uid", "p.weight"),
+        ("(SELECT uid, max(tid) AS top FROM ~tags GROUP BY uid) p", f"p.uid = {o}.uid", "top")))
+    terms = (f"{o}.id BETWEEN 5 AND 50", f"({value} > 2 OR price < 9)", f"coalesce({value}, 0) <> 4",
+             f"CASE WHEN price > 3 AND {value} > 0 THEN 1 END = 1", "area = 'x' /* ; */")
+    where = " AND ".join((*dice.sample(terms, 2), "price <> 2"))
+    change = dice.choice((f"price = price * 10 + {value}", f"area = NULL, price = {value}", f"price = -{o}.id"))
+    deletes = site.kind != "sqlite" and dice.random() < 0.4
+    if site.dialect != "mariadb":
+        head = f"DELETE FROM {target} USING" if deletes else f"UPDATE {target} SET {change} FROM"
+        return f"{head} {partner} WHERE {on} AND {where}"
+    join = dice.choice((" JOIN ", " LEFT OUTER JOIN ")).join(dice.sample((target, partner), 2)) + f" ON {on}"
+    return (f"DELETE {o} FROM {join}" if deletes else f"UPDATE {join} SET {change}") + f" WHERE {where}"
+
+
+@case(*ENGINES)
+def statements_equal_their_twins(site):
+    seed = int(os.environ.get("SEED", 1))
+    dice = random.Random(f"{seed} {site.kind}")
+    create(site, "twin_")
+    before = create(site, "")
+    for sql in (*FORMS[site.kind], *(generate(site, dice) for _ in range(40 if IS_LONG else 2))):
+        said = run(site, sql.replace("~", ""))
+        assert before != site.sql(dump()) == on_twin(site, sql), (seed, sql, said)
+        site.drover("rollback", "last", "--yes")
+        assert site.sql(dump()) == before, (seed, sql)
+    said = run(site, "UPDATE orders o, tags t SET price = tid WHERE t.uid = o.uid" if site.dialect == "mariadb" else
+               "UPDATE orders AS o SET price = tid FROM tags t WHERE t.uid = o.uid", code=3)
+    assert "several partners" in said and site.sql(dump()) == before
+
+
+@case("sqlite", "postgres", "mariadb")
+def a_file_is_one_operation(site):
+    sql = ("-- it's a fix\r\nUPDATE ~orders SET price = price * 100 WHERE id < 40;\r\n"
+           "UPDATE ~orders SET price = price + 1, area = 'a \nb' WHERE price > 1000;\r\n"
+           "DELETE FROM ~orders WHERE price > 3000")
+    path = pathlib.Path(site.folder + ".sql")
+    path.write_text(f"BEGIN;\r\n{sql.replace('~', '')};\r\nCOMMIT;", encoding="utf-8-sig")
+    create(site, "twin_")
+    before = create(site, "")
+    run(site, "--file", str(path), fault="child.stored@2=kill", code=KILLED)
+    site.drover("run", "1", "--yes")
+    after = site.sql(dump())
+    assert after == on_twin(site, sql)
+    assert "each statement alone" in site.drover("rollback", "last", "--dry-run")
+    assert site.sql(dump()) == after
+    for _ in range(2):
+        site.drover("rollback", "last", "--yes")
+        assert site.sql(dump()) == before
+
+
+@case("sqlite", "postgres", "mariadb")
+def a_delete_never_leaves_parents(site):
+    site.fill("p", "id int PRIMARY KEY", "n", rows=9)
+    site.fill("c", "id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE", "n, n", rows=4)
+    assert "--with-children" in run(site, "DELETE FROM p WHERE id > 2", code=3)
+    for words in (("DELETE FROM p WHERE id < 3", "--with-children"),
+                  ("DELETE FROM c WHERE p < 3; DELETE FROM p WHERE id < 3",)):
+        run(site, *words)
+        assert (len(site.rows("p")), len(site.rows("c"))) == (7, 2)
+        site.drover("rollback", "last", "--yes")
+        assert (len(site.rows("p")), len(site.rows("c"))) == (9, 4)
+
+
+@case("sqlite")
+def a_later_failure_stops_the_file(site):
+    site.fill("t", "id int PRIMARY KEY, n int CHECK (n < 100)", "n, n", rows=9)
+    before = site.rows("t")
+    run(site, "UPDATE t SET n = 99 WHERE id = 1;\nUPDATE t SET n = n + 1 WHERE id = 1;\nDELETE FROM t WHERE id = 2",
+        code=9)
+    assert site.rows("t", "id < 3", "n") == ["2", "99"]
+    site.drover("rollback", "last", "--yes")
+    assert site.rows("t") == before
+
+
+@case("sqlite")
+def every_statement_is_checked_first(site):
+    before = create(site, "")
+    site.sql("CREATE TABLE drover_own (id int PRIMARY KEY);")
+    for sql, code in (("DROP TABLE tags", 4), ("DELETE FROM tags", 3), ("DELETE FROM orders WHERE nope = 1", 4),
+                      ("UPDATE orders SET id = -id WHERE id = 5", 3), ("DELETE FROM drover_own WHERE id = 1", 3),
+                      ("DELETE FROM tags WHERE tid > 1 /* AND", 4), ("BEGIN", 4)):
+        assert "line 2" in run(site, f"DELETE FROM orders WHERE id = 1;\n{sql}", code=code), sql
+    assert site.sql(dump()) == before
+    job = pathlib.Path(site.folder + ".json")
+    job.write_text(json.dumps({"kind": "sql.run", "store": site.url, "sql": "DELETE FROM tags", "whole_collection": True}))
+    site.drover("run", str(job), "--yes")
+    assert site.rows("tags") == []
+
+
+sys.exit(run_cases(open_site))

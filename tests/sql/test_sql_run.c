@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* labels: core quick */
+/* The jobs that `sql run` makes of statements, and what it refuses without asking a server. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "jobs/sql/run/statement.h"
+
+/* Every partner here is called p. */
+static bool accepts(void *arg, const char *from, const char *expression)
+{
+    return strstr(expression, "p.") == NULL;
+}
+
+/* `expected` is "TABLE|WHERE|ASSIGNMENT...", or NULL for a refusal. */
+static void check(enum dr_dialect dialect, const char *sql, const char *expected)
+{
+    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(1024);
+    DR_AUTO(json) json_t *set = json_array(), *values = json_array();
+    const struct dr_sql_run_reader reader = {{.dialect = dialect}, a, accepts, NULL};
+    struct dr_sql_run_statement s = {.set = set, .values = values};
+    struct dr_err err = {0};
+    if ((dr_sql_run_parse(&reader, sql, &s, &err) == DR_OK) != (expected != NULL)) {
+        fail_msg("%s: %s", sql, err.msg);
+    }
+    if (expected != NULL) {
+        const char *made = dr_arena_printf(a, "%s|%s", s.table, s.where);
+        for (size_t i = 0; i < json_array_size(set); i++) {
+            made = dr_arena_printf(a, "%s|%s", made, json_string_value(json_array_get(set, i)));
+        }
+        assert_string_equal(made, expected);
+    }
+}
+
+static void test_names_are_read_as_the_server_does(void **state)
+{
+    check(DR_SQL_POSTGRES, "delete from S.Big -- where\nwhere a/**/= ';';", "big|a = ';'");
+    check(DR_SQL_POSTGRES, "DELETE FROM \"A\"\"b\" x WHERE X.limit", "A\"b|\"A\"\"b\".limit");
+    check(DR_SQL_SQLITE, "DELETE FROM [a b]", "a b|1 = 1");
+    check(DR_SQL_MARIADB, "UPDATE `T` x SET x.a = \"it's\" # no", "T|1 = 1|a = 'it''s'");
+}
+
+static void test_no_scope_captures_the_alias(void **state)
+{
+    check(DR_SQL_POSTGRES, "DELETE FROM t o WHERE (SELECT t.a FROM (u JOIN t ON o.b))",
+          "t|(SELECT drover_other.a FROM (u JOIN t drover_other ON t.b))");
+    check(DR_SQL_POSTGRES, "DELETE FROM t o WHERE (SELECT o.a FROM o.u o)",
+          "t|(SELECT t.a FROM o.u t)");
+}
+
+static void test_only_partners_go_into_subqueries(void **state)
+{
+    check(DR_SQL_POSTGRES,
+          "UPDATE t o SET a = p.a, b = NULL FROM p WHERE p.k = o.k AND c BETWEEN 1 AND 2",
+          "t|c BETWEEN 1 AND 2 AND EXISTS (SELECT 1 FROM p WHERE p.k = t.k)|a = (SELECT p.a FROM p "
+          "WHERE p.k = t.k LIMIT 1)|b = NULL");
+    check(DR_SQL_MARIADB, "DELETE t FROM t JOIN p ON p.k = k WHERE a AND b || p.c",
+          "t|EXISTS (SELECT 1 FROM p WHERE p.k = k AND (a AND b || p.c))");
+}
+
+static void test_what_batches_cannot_keep_is_refused(void **state)
+{
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a RETURNING *", NULL);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE CURRENT OF c", NULL);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a = $1", NULL);
+    check(DR_SQL_POSTGRES, "DELETE FROM t WHERE a) OR (b", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (DELETE FROM u RETURNING a) DELETE FROM t", NULL);
+    check(DR_SQL_POSTGRES, "WITH d AS (SELECT 1) SELECT 1 FROM t FOR UPDATE", NULL);
+    check(DR_SQL_SQLITE, "UPDATE OR REPLACE t SET a = 1", NULL);
+    check(DR_SQL_SQLITE, "UPDATE t WHERE a", NULL);
+    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a LIMIT 5", NULL);
+    check(DR_SQL_MARIADB, "DELETE IGNORE FROM t", NULL);
+    check(DR_SQL_MARIADB, "DELETE HISTORY FROM t", NULL);
+    check(DR_SQL_MARIADB, "DELETE FROM t PARTITION (p0) WHERE a", NULL);
+    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a = @a", NULL);
+    check(DR_SQL_MARIADB, "DELETE FROM t WHERE a /*!99999 OR b */", NULL);
+    check(DR_SQL_MARIADB, "DELETE t, p FROM t JOIN p", NULL);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = 1, p.a = 1", NULL);
+    check(DR_SQL_MARIADB, "UPDATE t, p SET t.a = t.b, t.b = t.a", NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_names_are_read_as_the_server_does),
+        cmocka_unit_test(test_no_scope_captures_the_alias),
+        cmocka_unit_test(test_only_partners_go_into_subqueries),
+        cmocka_unit_test(test_what_batches_cannot_keep_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
