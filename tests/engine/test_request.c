@@ -170,9 +170,10 @@ static void the_list_of_kinds_is_true(void **state)
     (void)state;
     assert_string_equal(dr_kinds_names(),
                         "tenant.drop purge redis.purge redis.expire redis.purge-stats sql.purge "
-                        "sql.purge-family sql.mask mongodb.drop mongodb.purge mongodb.mask "
+                        "sql.purge-family sql.mask sql.update "
+                        "mongodb.drop mongodb.purge mongodb.mask "
                         "qdrant.purge qdrant.reshard "
-                        "qdrant.promote s3.purge subject.erase archive.restore "
+                        "qdrant.promote s3.purge subject.erase sql.run archive.restore "
                         "table.create table.rebalance table.reshard table.distribute "
                         "table.undistribute table.drop table.exec "
                         "table.hold table.adopt table.node-down table.node-up table.node-failover");

@@ -42,6 +42,8 @@ WITHOUT_EXAMPLE = {**JOBS, "table.hold": {"table": "t", "hold_s": 0}, "table.ado
                    "table.distribute": {"table": "t", "url": "mysql://a/b", "nodes": ["mysql://c/d"], "shards": 2},
                    "mongodb.mask": {"store": "mongodb://a", "database": "d", "tenant_field": "t", "tenant": 1,
                                     "mask": {"name": None}},
+                   "sql.update": {"store": SHOP, "table": "t", "where": "id = 1", "set": ["n = 1"]},
+                   "sql.run": {"store": SHOP, "sql": "DELETE FROM t WHERE id = 1"},
                    "subject.erase": {"people_count": 1},
                    "table.undistribute": {"table": "t"},
                    **{f"table.node-{verb}": {"node": "n"} for verb in ("down", "up", "failover")}}

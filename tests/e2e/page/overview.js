@@ -187,7 +187,8 @@ await travel({
     await links.first().waitFor();
     const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.name);
     assert.deepEqual((await links.allTextContents()).sort(), [...commands, 'job file'].sort());
-    assert.deepEqual(await page.locator('.choices .card').first().locator('strong').allTextContents(), ['sql purge', 'sql mask']);
+    assert.deepEqual(await page.locator('.choices .card').first().locator('strong').allTextContents(),
+      ['sql purge', 'sql mask', 'sql update', 'sql run']);
     assert.equal(await page.getByText('table create').isVisible(), false);
     await checkLayout('choices');
     await links.first().click();

@@ -12,11 +12,10 @@ import random
 import sys
 
 import paths  # noqa: F401
-from harness import KILLED, case, run_cases
+from harness import IS_LONG, KILLED, case, run_cases
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
-IS_LONG = "--long" in sys.argv
 TABLES = {
     "users": ("id int PRIMARY KEY, region varchar(9), level int", "n, nullif(n % 4, 0), n % 5", 20),
     "orders": ("id int PRIMARY KEY, uid int, area varchar(9), price int DEFAULT 7", "n, nullif(n % 25, 0), 'x', n", 60),
@@ -91,12 +90,12 @@ def generate(site, dice):
 
 
 @case(*ENGINES)
-def statements_equal_their_twins(site):
+def tables_equal_their_twins(site):
     seed = int(os.environ.get("SEED", 1))
     dice = random.Random(f"{seed} {site.kind}")
     create(site, "twin_")
     before = create(site, "")
-    for sql in (*FORMS[site.kind], *(generate(site, dice) for _ in range(40 if IS_LONG else 2))):
+    for sql in (*FORMS[site.kind][:None if IS_LONG else 4], *(generate(site, dice) for _ in range(40 if IS_LONG else 1))):
         said = run(site, sql.replace("~", ""))
         assert before != site.sql(dump()) == on_twin(site, sql), (seed, sql, said)
         site.drover("rollback", "last", "--yes")
@@ -106,7 +105,7 @@ def statements_equal_their_twins(site):
     assert "several partners" in said and site.sql(dump()) == before
 
 
-@case("sqlite", "postgres", "mariadb")
+@case("sqlite", long=ENGINES)
 def a_file_is_one_operation(site):
     sql = ("-- it's a fix\r\nUPDATE ~orders SET price = price * 100 WHERE id < 40;\r\n"
            "UPDATE ~orders SET price = price + 1, area = 'a \nb' WHERE price > 1000;\r\n"
@@ -126,7 +125,7 @@ def a_file_is_one_operation(site):
         assert site.sql(dump()) == before
 
 
-@case("sqlite", "postgres", "mariadb")
+@case("sqlite", long=ENGINES)
 def a_delete_never_leaves_parents(site):
     site.fill("p", "id int PRIMARY KEY", "n", rows=9)
     site.fill("c", "id int PRIMARY KEY, p int, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE", "n, n", rows=4)
