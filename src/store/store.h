@@ -254,6 +254,7 @@ struct dr_batch {
     double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */
     uint64_t search_us; /* with `scanned`: how much of the call's time went into finding items */
     bool is_proven;     /* the store's acknowledgements spare the check a full read */
+    bool is_suspect;    /* for the probe of an update: the values of its rows prove nothing */
     uint64_t unclear;   /* candidates that may be meant but could not be parsed; they stay */
     const char *unclear_example; /* the first of them, in the arena */
 };
@@ -497,7 +498,8 @@ void dr_store_rest(struct dr_store *s);
 /* Look, touch nothing: tally.same = still there as read, .absent = gone, .changed = different.
  *
  * An update's batch is judged whole. Set is_proven if its commit was acknowledged. It is committed
- * unless tally.is_undone, though without witnesses nothing shows that. DR_CONFLICT if unknown. */
+ * unless tally.is_undone, though without witnesses nothing shows that. DR_CONFLICT if unknown.
+ * tally.conflicts counts the rows that were seen to lack the new values, also then. */
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);

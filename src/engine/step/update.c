@@ -51,6 +51,40 @@ static enum dr_code ask_person(struct dr_step_run *run, uint64_t n, struct dr_ta
                    doubt.msg, run->lease->op_id, run->lease->op_id);
 }
 
+/* The number of frames up to the last committed one among the first `n`. */
+static uint64_t skip_void(const struct dr_archive_reader *reader, uint64_t n)
+{
+    while (n > 0 && dr_archive_frame_at(reader, n - 1).stayed > 0) {
+        n--;
+    }
+    return n;
+}
+
+static enum dr_code probe(struct dr_step_run *run, struct dr_tally *tally, struct dr_err *err)
+{
+    return dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, tally, err);
+}
+
+/* The batch before frame `n` serves as a control. If the application has rewritten most of it,
+ * then it may also have given the rows of `n` their old or their new values. */
+static enum dr_code check_control(struct dr_step_run *run, struct dr_archive_reader *reader,
+                                  uint64_t n, bool *is_rewritten_out, struct dr_err *err)
+{
+    struct dr_tally rows = {0}, commit = {0};
+    if ((n = skip_void(reader, n)) == 0) {
+        return DR_OK;
+    }
+    DR_TRY(dr_step_load_frame(reader, n - 1, run->env->batch, err));
+    for (int i = 0; i < 2; i++) {
+        run->env->batch->is_proven = i == 1;
+        const enum dr_code rc = probe(run, i == 1 ? &commit : &rows, err);
+        DR_TRY(rc == DR_CONFLICT ? DR_OK : rc);
+    }
+    dr_err_clear(err);
+    *is_rewritten_out = rows.conflicts > rows.witnesses && !commit.is_undone;
+    return DR_OK;
+}
+
 /* Goes back to the last frame that is known to be committed. A failover may have lost several. */
 static enum dr_code judge_frames(struct dr_step_run *run, struct dr_archive_reader *reader,
                                  struct dr_err *err)
@@ -62,10 +96,12 @@ static enum dr_code judge_frames(struct dr_step_run *run, struct dr_archive_read
         if (f.stayed == f.count) {
             continue;
         }
+        bool is_rewritten = false;
+        DR_TRY(f.deleted > 0 ? DR_OK : check_control(run, reader, n, &is_rewritten, err));
         DR_TRY(dr_step_load_frame(reader, n, run->env->batch, err));
         run->env->batch->is_proven = f.deleted > 0;
-        const enum dr_code rc =
-            dr_store_probe(run->env->session.store, &run->spec.range, run->env->batch, &tally, err);
+        run->env->batch->is_suspect = is_rewritten;
+        const enum dr_code rc = probe(run, &tally, err);
         DR_TRY(rc == DR_CONFLICT ? ask_person(run, n, &tally, err) : rc);
         while (tally.is_undone && upto > n) {
             DR_TRY(dr_archive_put_verdict(run->writer, --upto, DR_ARCHIVE_VOID, err));
@@ -84,10 +120,7 @@ static enum dr_code judge_frames(struct dr_step_run *run, struct dr_archive_read
 static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_reader *reader,
                                   struct dr_err *err)
 {
-    uint64_t n = dr_archive_frame_count(reader);
-    while (n > 0 && dr_archive_frame_at(reader, n - 1).stayed > 0) {
-        n--;
-    }
+    const uint64_t n = skip_void(reader, dr_archive_frame_count(reader));
     run->slices.at = run->cursor.len = 0;
     if (n == 0) {
         return DR_OK;

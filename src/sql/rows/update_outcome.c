@@ -54,12 +54,13 @@ static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *r
         dr_str_addf(&keys, "%s %.100s", is_cut ? " ..." : "",
                     dr_sql_row_key(&b->shape, b->row[i].value, b->arena));
     }
-    return dr_fail(err, DR_CONFLICT,
-                   "%s: it is unknown whether a batch of %" PRIu64 " rows is committed: %" PRIu64
-                   " have the new values, %" PRIu64 " the old ones and %" PRIu64
-                   " neither. The rows are %s",
-                   b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
-                   rows[SQL_HAS_NEITHER], dr_discreet(dr_str_text(&keys) + 1));
+    return dr_fail(
+        err, DR_CONFLICT,
+        "%s: it is unknown whether a batch of %" PRIu64 " rows is committed: %" PRIu64
+        " have the new values, %" PRIu64 " the old ones and %" PRIu64 " neither%s. The rows are %s",
+        b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD], rows[SQL_HAS_NEITHER],
+        b->batch->is_suspect ? ", but the rows before them have been rewritten" : "",
+        dr_discreet(dr_str_text(&keys) + 1));
 }
 
 static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
@@ -69,6 +70,10 @@ static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, s
     const uint64_t updated = rows[SQL_HAS_NEW], old = rows[SQL_HAS_OLD];
     const uint64_t other = rows[SQL_HAS_NEITHER];
     tally->witnesses = updated;
+    tally->conflicts = old + other;
+    if (b->batch->is_suspect && updated + old > 0) {
+        return report_doubt(b, rows, err);
+    }
     if (b->batch->is_proven ? old == 0 || updated > old : old == 0 && updated > other) {
         return DR_OK;
     }

@@ -100,6 +100,18 @@ def doubt_is_not_guessed(site):
     assert count(site, "price = id * 100") == 499 and site.rows("t", "price = id * 10000", "id") == [str(row)]
 
 
+@case(*USUAL, long=ALL)
+def doubt_after_the_same_change_to_all_rows(site):
+    prices(site)
+    update(site, to="price = price + 1", fault="erase.archived@2=kill", code=KILLED)
+    site.sql("UPDATE t SET price = price + 1;")
+    if site.dialect != "postgres":
+        site.drover("run", "1", "--yes", code=BLOCKED)
+        site.drover("quarantine", "retry", "1", "--outcome", "not-committed")
+    site.drover("run", "1", "--yes")
+    assert count(site, "price = id + 2") == 500
+
+
 @case("sqlite", "postgres", long=ALL)
 def doubt_about_a_committed_batch(site):
     prices(site)
