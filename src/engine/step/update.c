@@ -44,11 +44,13 @@ static enum dr_code ask_person(struct dr_step_run *run, uint64_t n, struct dr_ta
     if (answer != DR_COMMIT_UNKNOWN) {
         return DR_OK;
     }
+    const struct dr_lease *l = run->lease;
     return dr_fail(err, DR_CONFLICT,
-                   "%s. Compare them with drover archive show %" PRId64
+                   "a batch is in doubt. List its rows with drover archive show %" PRId64
+                   " --after %" PRId64 ".%" PRIu64 ".0.0 --limit %" PRIu64
                    ", and answer with drover quarantine retry %" PRId64
-                   " --outcome committed or not-committed",
-                   doubt.msg, run->lease->op_id, run->lease->op_id);
+                   " --outcome committed or not-committed. %s",
+                   l->op_id, l->step_id, n, run->env->batch->count, l->op_id, doubt.msg);
 }
 
 /* The number of frames up to the last committed one among the first `n`. */

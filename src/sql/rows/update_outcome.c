@@ -54,13 +54,13 @@ static enum dr_code report_doubt(const struct dr_sql_batch *b, const uint64_t *r
         dr_str_addf(&keys, "%s %.100s", is_cut ? " ..." : "",
                     dr_sql_row_key(&b->shape, b->row[i].value, b->arena));
     }
-    return dr_fail(
-        err, DR_CONFLICT,
-        "%s: it is unknown whether a batch of %" PRIu64 " rows is committed: %" PRIu64
-        " have the new values, %" PRIu64 " the old ones and %" PRIu64 " neither%s. The rows are %s",
-        b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD], rows[SQL_HAS_NEITHER],
-        b->batch->is_suspect ? ", but the rows before them have been rewritten" : "",
-        dr_discreet(dr_str_text(&keys) + 1));
+    return dr_fail(err, DR_CONFLICT,
+                   "In %s, of its %" PRIu64 " rows %" PRIu64 " have the new values, %" PRIu64
+                   " the old ones and %" PRIu64 " neither%s. The rows are %s",
+                   b->range->collection, count, rows[SQL_HAS_NEW], rows[SQL_HAS_OLD],
+                   rows[SQL_HAS_NEITHER],
+                   b->batch->is_suspect ? ", but the rows before them have been rewritten" : "",
+                   dr_discreet(dr_str_text(&keys) + 1));
 }
 
 static enum dr_code judge_rows(struct dr_sql_batch *b, struct dr_tally *tally, struct dr_err *err)
