@@ -245,19 +245,18 @@ json_t *dr_cli_examples(struct dr_cli *c, const struct dr_plan *plan)
 
 static void add_examples(const json_t *rows, struct dr_str *out)
 {
-    enum { ROWS_MAX = 3 };
+    enum { ROWS_MAX = 3, FORM = JSON_ENCODE_ANY | JSON_REAL_PRECISION(15) };
     const char *name;
     json_t *row, *value;
     for (size_t i = 0; i < ROWS_MAX && (row = json_array_get(rows, i)) != NULL; i++) {
         dr_str_add(out, i == 0 ? "\nbefore -> after:\n" : "");
         json_object_foreach(json_object_get(row, "after"), name, value)
         {
-            DR_AUTO(free)
-            char *old = dr_json_text(json_object_get(json_object_get(row, "before"), name));
-            DR_AUTO(free) char *now = dr_json_text(value);
-            DR_AUTO(free)
-            char *line =
-                dr_asprintf("  %s  %s: %s -> %s", dr_json_get_string(row, "key"), name, old, now);
+            const json_t *before = json_object_get(row, "before");
+            DR_AUTO(free) char *old = json_dumps(json_object_get(before, name), FORM);
+            DR_AUTO(free) char *now = json_dumps(value, FORM);
+            const char *key = dr_json_get_string(row, "key");
+            DR_AUTO(free) char *line = dr_asprintf("  %s  %s: %s -> %s", key, name, old, now);
             dr_print_cell(out, line, 0, false);
             dr_str_addc(out, '\n');
         }

@@ -60,7 +60,7 @@ function foundView({found, more, searched, gaps}) {
   // A table's columns may differ from one operation to the next.
   const groups = Map.groupBy(found, row => JSON.stringify([row.table, row.columns]));
   const grid = rows => rowGrid({table: rows[0].table, key: [], columns: rows[0].columns.map(name => ({name}))},
-    rows, ['Operation', 'State', 'Deleted'], lead);
+    rows, ['Operation', 'State', 'Archived'], lead);
   return [gapNotes(gaps), [...groups.values()].map(grid),
     h(found.length > 0 ? 'p.muted' : 'p.empty', {role: 'status'},
       `${more ? 'The first ' : ''}${count(found.length)} found. Archives searched: ${count(searched)}.`)];

@@ -12,12 +12,12 @@ const NAMES_SHOWN = 5;
 // By the first word of a kind's name. All other kinds are under ''.
 const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ['mongodb', 'MongoDB'], ['redis', 'Redis'], ['qdrant', 'Qdrant'],
   ['s3', 'S3'], ['table', 'Sharded tables']]);
-const EVERYDAY = ['purge', 'update', 'mask', 'erase', 'restore'];
+const EVERYDAY = ['purge', 'mask', 'update', 'erase', 'restore'];
 
 function inputFor({name, type, repeatable, required, placeholder}) {
   const list = placeholder === 'URL' && 'stores';
   if (type === 'flag') return h('input', {type: 'checkbox', name});
-  return h(repeatable || type === 'json' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder, list});
+  return h(repeatable || type === 'json' || name === 'sql' ? 'textarea' : 'input', {...VERBATIM, name, required, placeholder, list});
 }
 
 const storeList = () => h('datalist', {id: 'stores'}, session.stores.map(({name, url}) => h('option', {value: name}, url)));

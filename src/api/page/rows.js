@@ -11,7 +11,7 @@ function cell(text) {
 function showRow({table, columns}, row) {
   dialog(`A row of ${table}`, [
     h('dl.row', {tabindex: -1, autofocus: true}, columns.map(({name, type}, i) => [h('dt', name, ' ', h('small', type)), h('dd', cell(row.cells[i]))])),
-    h('p.muted', row.deleted_at && `Deleted ${when(row.deleted_at)}. `, 'Very long values are shortened here, but not in a download.'),
+    h('p.muted', row.deleted_at && `Archived ${when(row.deleted_at)}. `, 'Very long values are shortened here, but not in a download.'),
   ]);
 }
 
@@ -22,7 +22,7 @@ export function rowGrid(table, rows, leadHeads = [], lead = () => []) {
   const line = (row, i) => h('tr',
     lead(row).map(content => h('td', content)),
     h('td', button('View', () => showRow(table, row), {'aria-label': `View row ${row.key ?? i + 1}`}),
-      row.uncertain && [' ', h('span.badge.warn', 'May not be deleted')]),
+      row.uncertain && [' ', h('span.badge.warn', 'May be unchanged')]),
     row.cells.map(text => h('td', cell(text))));
   return h('div.rows', {tabindex: 0, role: 'region', 'aria-label': `Rows of ${table.table}`},
     h('table',

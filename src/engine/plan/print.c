@@ -203,7 +203,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
         return;
     }
     if (p->request->source_op != 0) {
-        dr_str_add(out, "undo: none; nothing is overwritten or deleted\n");
+        dr_str_add(out, "undo: none; newer data is never overwritten\n");
         return;
     }
     if (p->request->irreversible) {

@@ -107,7 +107,7 @@ static void add_undo(const struct dr_plan *p, struct dr_str *out)
 {
     const struct dr_request *r = p->request;
     if (r->source_op != 0) {
-        dr_str_add(out, "undo: none; nothing is overwritten or deleted\n");
+        dr_str_add(out, "undo: none; newer data is never overwritten\n");
         return;
     }
     if (r->irreversible) {

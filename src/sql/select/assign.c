@@ -66,6 +66,10 @@ static bool add_assignment(struct dr_sql_set *s, const struct dr_sql_token *t, l
         }
         const struct dr_sql_column *c = s->db ? dr_sql_table_column(s->table, column) : NULL;
         value = is_default ? spell_default(s, column) : value;
+        if (c != NULL && s->dialect == DR_SQL_SQLITE && c->logical != DR_LOGICAL_INTEGER &&
+            c->logical != DR_LOGICAL_FLOAT && strcasecmp(value, "(now())") == 0) {
+            value = "CURRENT_TIMESTAMP"; /* SQLite's name for it */
+        }
         const bool builds_up = dr_sql_has_name(value, column) && strpbrk(value, "+-*/|") != NULL;
         (void)json_object_set_new(s->columns, c ? c->name : column, json_boolean(builds_up));
         is_good = i == sign - is_row || *t[i].at == ',';

@@ -132,7 +132,7 @@ enum dr_code dr_sql_check_where(const char *where, const char *text, bool is_pos
     if (depth > 0) {
         return dr_fail(err, DR_INPUT, "%s: %zu parentheses are not closed", where, depth);
     }
-    return is_blank ? dr_fail(err, DR_INPUT, "%s: empty; it would match every row", where) : DR_OK;
+    return is_blank ? dr_fail(err, DR_INPUT, "%s: empty; write an expression", where) : DR_OK;
 }
 
 enum dr_code dr_sql_check_expression(const char *where, const char *text, struct dr_err *err)

@@ -138,7 +138,7 @@ def the_schema_and_each_kind_know_the_same_keys():
     assert set(jobs) == set(SCHEMAS["job"]["properties"]["kind"]["enum"])
     for kind, job in jobs.items():
         described = set(branch_of(kind)["properties"])
-        refused = REFUSED["sql.purge-family"] if kind in ("sql.purge-family", "sql.mask") else set()
+        refused = REFUSED["sql.purge-family"] if kind in ("sql.purge-family", "sql.mask", "sql.update") else set()
         known = known_keys("job", job) - ((added | refused | {"linked_tables"}) - described)
         assert_same(kind, described, known)
         assert set(branch_of(kind)["required"]) <= set(job), kind

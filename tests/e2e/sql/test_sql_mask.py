@@ -192,7 +192,7 @@ def plan_warns_of_texts_that_only_sqlite_takes(site):
 
     def warned(*masks):
         plan = json.JSONDecoder().raw_decode(mask(site, "loose2", "id = 1", masks, "--dry-run", "--json"))[0]
-        warnings = " ".join(line["text"] for line in plan["scope"] if line["label"] == "warning")
+        warnings = " ".join(one["message"] for one in plan["warnings"] if one["code"] != "items_stay")
         return [one for one in masks if re.search(rf"\b{one.split('=')[0]}\b", warnings)]
 
     bad = ["owner=text:9", "kind=text:b", "joined=text:erased", "born=text:", "is_active=text:erased",

@@ -144,10 +144,11 @@ def mistakes_change_nothing(site):
 def examples_need_the_role_and_are_not_stored(site):
     fill(site, "t")
     job = {"kind": "sql.update", "store": site.url, "table": "t", "where": "id = 9",
-           "set": {"a": "a * 1000", "b": None}}
+           "set": {"a": "a * 1000", "b": None, "grp": 1.1, "note": "now()"}}
     path = pathlib.Path(site.folder + "-job.json")
     path.write_text(json.dumps(job))
-    assert "9009000" in site.drover("plan", path, "--save")
+    said = site.drover("plan", path, "--save")
+    assert "9009000" in said and "= 1.1\n" in said
     for rows in ((), ("--allow-rows",)):
         with serving("--data", site.data, *rows) as daemon:
             assert ("9009000" in json.dumps(ask_json(daemon.port, "/plans", {"job": job}))) == bool(rows)

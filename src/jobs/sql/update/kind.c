@@ -3,9 +3,9 @@
  * "assignments" to the request, the checked text that follows SET. */
 #include "jobs/sql/purge/kind.h"
 
-#include <string.h>
 #include <text/jobs/sql/update/schema.yaml.h>
 
+#include "base/digits.h"
 #include "base/json_build.h"
 #include "data/consent.h"
 #include "data/warning.h"
@@ -56,7 +56,9 @@ static json_t *list_assignments(json_t *set, enum dr_dialect dialect)
     json_object_foreach(set, name, value)
     {
         DR_AUTO(free) char *literal = dr_json_text(value);
-        const char *text = json_is_string(value) ? json_string_value(value) : literal;
+        char real[DR_DIGITS_BYTES] = "";
+        (void)dr_digits_of_real(json_real_value(value), DR_DIGITS_DOUBLE, real);
+        const char *text = dr_json_get_text_or(set, name, json_is_real(value) ? real : literal);
         const bool is_good =
             !json_is_array(value) && !json_is_object(value) && !strchr(name, quote);
         dr_json_push(&list, is_good ? json_sprintf("%c%s%c = %s", quote, name, quote, text) : NULL);
