@@ -181,7 +181,7 @@ class Clusters:
                 if peer == self.node.id:
                     continue
                 answer = self.try_ask(peer, {"op": "ping", "name": name}, 1.0)
-                if answer is None:
+                if answer is None or "error" in answer:
                     c["misses"][peer] = c["misses"].get(peer, 0) + 1
                     if c["misses"][peer] >= MISSES_MAX:
                         lost.append(peer)
@@ -202,7 +202,7 @@ class Clusters:
             if peer == self.node.id:
                 continue
             answer = self.try_ask(peer, {"op": "ping", "name": name}, 1.0)
-            c["misses"][peer] = c["misses"].get(peer, 0) + 1 if answer is None else 0
+            c["misses"][peer] = c["misses"].get(peer, 0) + 1 if answer is None or "error" in answer else 0
             if answer is not None and answer.get("status") == "primary":
                 self.rejoin(name, c, [peer])
                 return
@@ -214,6 +214,8 @@ class Clusters:
         with self.turn(name):  # so that the donor has each change that was ordered here
             after = c["done"][-1:]
         for peer in peers:
+            if self.is_down:
+                return
             answer = self.try_ask(peer, {"op": "join", "name": name, "who": self.node.id,
                                          "is_return": True, "after": after}, 10.0)
             if answer is not None and "error" not in answer:
@@ -570,6 +572,8 @@ class Clusters:
         """A member may have asked just as it was let in again. The state then lacks what it has written since."""
         with self.node.lock:
             c = self.find(m["name"])
+            if self.is_down:
+                raise SqlError("cluster '%s': the node is stopping" % m["name"])
             if c["done"][-1:] != m["after"]:
                 raise SqlError("cluster '%s' has changed since its state was asked for" % m["name"])
             for table, content in m["tables"].items():

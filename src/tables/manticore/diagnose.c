@@ -114,20 +114,23 @@ static void list_flaws(const struct manticore_site *s, const struct site_node *n
     }
 }
 
-/* Stops at the first shard that differs or does not answer, because each takes seconds. */
+/* Stops at the first shard that differs, or the third with a failure: each may take seconds. */
 static void list_differing(const struct manticore_site *s, json_t *flaws)
 {
     enum dr_code rc = DR_OK;
-    for (size_t shard = 0; rc == DR_OK && shard < s->shard_count; shard++) {
+    for (size_t shard = 0, failed = 0; rc != DR_CONFLICT && failed < 3 && shard < s->shard_count;
+         shard++) {
         const json_t *entry = json_array_get(json_object_get(s->record, "shards"), shard);
         const struct site_set holders = site_holders(s, shard);
         struct dr_err why = {0};
         rc = site_compare_counts(s, &holders, shard, &why);
-        if (rc == DR_CONFLICT) {
-            (void)json_array_append_new(flaws, json_pack("{s:s,s:s,s:s,s:s}", "shard",
-                                                         dr_json_get_string(entry, "table"), "node",
-                                                         holders.node[0]->name, "status",
-                                                         "counts differ", "why", why.msg));
+        if (rc != DR_OK) {
+            failed++;
+            (void)json_array_append_new(
+                flaws,
+                json_pack("{s:s,s:s,s:s,s:s}", "shard", dr_json_get_string(entry, "table"), "node",
+                          holders.node[0]->name, "status",
+                          rc == DR_CONFLICT ? "counts differ" : "counts unknown", "why", why.msg));
         }
     }
 }

@@ -203,6 +203,10 @@ def doubled_copy(case, restarts_peer=False):
         until(lambda: second.ask(sql + " system.users_s1") is not None, 30, ignoring=TROUBLE)
     case.until(lambda: first.count("system.users_s1") == 2 * len(rows))
     case.drover.must("health", wanted=UNHEALTHY, says="counts differ")
+    first.hook(r"fail_always:1:^SELECT count\(\*\) FROM system.users_s0")
+    said = case.drover.must("health", wanted=UNHEALTHY, says="counts unknown")
+    must("counts differ" in said, "a failed count hides the next shard")
+    first.hook()
     case.drover.must(*case.rebalance_args(add=(3,), remove=(2,)), wanted=ROLLED_BACK, says="health --recover")
     if restarts_peer:  # now the damaged copy's node is the older one
         until_older([first])
