@@ -198,13 +198,12 @@ static enum dr_code take_mark(void *arg, const struct dr_value *value, uint32_t 
     return DR_OK;
 }
 
-/* Copies the items of `pick` that have not been found yet to `left`. */
-static uint64_t pick_absent(const struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                            uint64_t *left)
+uint64_t sql_store_pick(const struct sql_store_change *c, enum sql_store_state state,
+                        const uint64_t *pick, uint64_t count, uint64_t *left)
 {
     uint64_t found = 0;
     for (uint64_t i = 0; i < count; i++) {
-        if (c->state[pick[i]] == SQL_STORE_ABSENT) {
+        if (c->state[pick[i]] == state && !c->is_double[pick[i]]) {
             left[found++] = pick[i];
         }
     }
@@ -267,12 +266,12 @@ static enum dr_code look_at_some(struct sql_store_change *c, const uint64_t *pic
     sql_store_add_key_columns(&q, c->table);
     DR_TRY(
         dr_sql_each(&q, sql_store_take_look, c, "%s", is_locking ? sql_store_lock_words(c) : ""));
-    uint64_t rest = pick_absent(c, pick, count, left);
+    uint64_t rest = sql_store_pick(c, SQL_STORE_ABSENT, pick, count, left);
     if (rest > 0 && is_locking) {
         c->strangers = 0;
         DR_TRY(mark_rest(c, left, rest, c->has_values ? ANY_ROW : SELECTED_ROW, SQL_STORE_LOCKED,
                          err));
-        rest = pick_absent(c, pick, count, left);
+        rest = sql_store_pick(c, SQL_STORE_ABSENT, pick, count, left);
     }
     if (rest > 0 && !c->has_values) {
         c->strangers = 0;
@@ -288,12 +287,9 @@ static enum dr_code spare_unless(struct sql_store_change *c, enum condition cond
                                  const uint64_t *pick, uint64_t count, uint64_t *locked,
                                  struct dr_err *err)
 {
-    uint64_t found = 0;
-    for (uint64_t i = 0; i < count; i++) {
-        if (c->state[pick[i]] == SQL_STORE_SAME) {
-            c->state[pick[i]] = SQL_STORE_ABSENT;
-            locked[found++] = pick[i];
-        }
+    const uint64_t found = sql_store_pick(c, SQL_STORE_SAME, pick, count, locked);
+    for (uint64_t i = 0; i < found; i++) {
+        c->state[locked[i]] = SQL_STORE_ABSENT;
     }
     enum dr_code rc =
         found == 0 ? DR_OK : mark_rest(c, locked, found, condition, SQL_STORE_SAME, err);
@@ -329,13 +325,8 @@ enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick,
 
 static enum dr_code probe_keys(struct sql_store_change *c, struct dr_err *err)
 {
-    uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        if (!c->is_double[i]) {
-            pick[count++] = i;
-        }
-    }
+    const uint64_t count = sql_store_pick(c, SQL_STORE_ABSENT, c->sorted, c->batch->count, pick);
     DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK, err));
     sql_store_settle_doubles(c);
     for (uint64_t i = 0; i < c->batch->count; i++) {

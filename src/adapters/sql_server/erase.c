@@ -7,6 +7,7 @@
  * list of keys.
  *
  * Locked rows are retried briefly, because their holder is often about to commit. */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -26,8 +27,9 @@ static enum dr_code refuse_code(const struct sql_store_change *c, struct dr_err 
                                      !c->walk.may_cascade, err);
 }
 
-enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err)
+static enum dr_code check_epoch(void *arg, struct dr_err *err)
 {
+    const struct sql_store_change *c = arg;
     uint64_t epoch = 0;
     DR_TRY(sql_store_epoch_now(c->store, c->range->collection, &epoch, err));
     if (epoch != c->range->epoch) {
@@ -42,36 +44,44 @@ enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *er
 /* Reports a failure as DR_STALE if the table's definition has changed. */
 static enum dr_code explain_failure(struct sql_store_change *c, enum dr_code rc, struct dr_err *err)
 {
-    bool may_be_stale =
-        rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_STALE || rc == DR_UNSUPPORTED;
-    if (may_be_stale) {
-        struct dr_err other = {0};
-        if (sql_store_check_epoch(c, &other) == DR_STALE) {
-            return dr_fail(err, DR_STALE, "%s", other.msg);
-        }
-    }
-    return rc;
+    struct dr_err other = {0};
+    const bool may_be_stale = rc == DR_NOT_FOUND || rc == DR_INPUT || rc == DR_UNSUPPORTED;
+    return may_be_stale && check_epoch(c, &other) == DR_STALE
+               ? dr_fail(err, DR_STALE, "%s", other.msg)
+               : rc;
 }
 
-static enum dr_code commit(const struct sql_store_change *c, struct dr_err *err)
+enum dr_code sql_store_transact(struct sql_store_change *c, struct dr_sql_transaction *t,
+                                struct dr_err *err)
 {
-    DR_TRY(dr_sqldb_commit(c->store->db, err));
-    if (dr_fault_pass("store.sql.erase.committed", err) != DR_OK) {
-        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
+    DR_AUTO(free) char *table = dr_strdup(c->table->from); /* a scan may read the table anew */
+    t->db = c->store->db;
+    t->table = table;
+    t->check = check_epoch;
+    t->arg = c;
+    t->committed = "store.sql.erase.committed";
+    c->is_abandoned = false;
+    const enum dr_code rc = dr_sql_transact(t, err);
+    if (!t->is_rehearsal) {
+        dr_free(c->store->last_table);
+        c->store->last_table = dr_strdup(c->range->collection);
     }
-    return DR_OK;
-}
-
-enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err)
-{
-    if (rc != DR_OK) {
-        dr_sqldb_rollback(c->store->db);
-    } else if ((rc = commit(c, err)) == DR_OK) {
+    if (c->tally != NULL) {
+        c->tally->is_undone = t->is_undone && t->before_commit == NULL &&
+                              c->table->is_transactional &&
+                              !c->table->described->has_foreign_partition;
+    }
+    if (c->is_abandoned) {
+        dr_err_clear(err);
         return DR_OK;
     }
-    sql_store_table_forget(c->store, c->range->collection);
-    c->table = NULL;
-    return rc;
+    return t->is_rehearsal ? rc : explain_failure(c, rc, err);
+}
+
+enum dr_code sql_store_abandon_if(struct sql_store_change *c, bool condition)
+{
+    c->is_abandoned = condition;
+    return condition ? DR_STOPPED : DR_OK;
 }
 
 static const char *zone_of_triggers(const struct sql_store_change *c)
@@ -86,13 +96,6 @@ bool sql_store_may_delete_by_expression(const struct sql_store_change *c)
     return zone_of_triggers(c) == NULL &&
            (zone == NULL || strcmp(zone, c->store->info->zone) == 0 ||
             !dr_sql_table_reads_zone(c->table->described, DR_SQL_ON_DELETE | DR_SQL_ON_UPDATE));
-}
-
-void sql_store_note_undone(const struct sql_store_change *c)
-{
-    c->tally->is_undone = c->table->is_transactional &&
-                          !c->table->described->has_foreign_partition &&
-                          c->range->before_commit == NULL;
 }
 
 /* ---- a range of the key ---- */
@@ -195,16 +198,15 @@ static enum dr_code lock_span(struct sql_store_change *c, struct dr_err *err)
                        sql_store_lock_words(c));
 }
 
-/* If *is_done_out is false, the count was wrong and the caller must roll back. */
-static enum dr_code delete_span(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code delete_span(struct sql_store_change *c, struct dr_err *err)
 {
     bool is_first = true;
     DR_AUTO(script) struct dr_sql_script q = sql_store_script(c->store, &c->walk, err);
     dr_str_addf(&q.text, "DELETE FROM %s", c->table->from);
     add_span(c, &q, &is_first);
     sql_store_add_delete_order(&q, c->table, c->batch->count + 1); /* one extra reveals a new row */
-    *is_done_out = dr_sql_send(&q, NULL, NULL) == DR_OK && q.count == c->batch->count;
-    return q.rc;
+    DR_TRY(dr_sql_send(&q, NULL, NULL));
+    return sql_store_abandon_if(c, q.count != c->batch->count);
 }
 
 /* MariaDB can switch lock waits off for one statement; MySQL cannot. */
@@ -222,6 +224,7 @@ bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_stor
  * waiting for the row, and InnoDB would end the deadlock at the application's expense. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q)
 {
+    assert(dr_sql_is_guarded());
     dr_str_addf(&q->text, "%sDELETE FROM %s",
                 can_skip_waits(c->store) ? "SET STATEMENT innodb_lock_wait_timeout=0 FOR " : "",
                 c->table->from);
@@ -253,8 +256,6 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     q.zone = is_range || asks_selection(c) ? c->walk.spec.zone : NULL;
     c->strangers = 0;
-    /* Where this is the only way to delete, it waits longer. */
-    DR_TRY(sql_store_limit_lock_waits(c->store, sql_store_lock_obstacle(c->table) == NULL, err));
     for (uint64_t from = 0; from < count; from += each) {
         const uint64_t upto = count - from < each ? count : from + each;
         bool is_first = true;
@@ -278,24 +279,17 @@ static enum dr_code delete_and_look(struct sql_store_change *c, struct dr_err *e
 
 /* Deletes without locking first, which in PostgreSQL would write every row twice. Rolls back unless
  * exactly the batch was deleted; the caller then locks the rows. */
-static enum dr_code delete_first(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
+static enum dr_code delete_first(void *arg, struct dr_err *err)
 {
-    DR_TRY(c->store->is_pg ? DR_OK : sql_store_hold_definition(c, err));
-    const enum dr_code rc = delete_and_look(c, err);
-    if (rc == DR_OK && is_whole(c)) { /* the table's lock keeps the definition as it is */
-        DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
-        *is_done_out = true;
-        return DR_OK;
-    }
-    if (rc != DR_OK && rc != DR_BUSY) {
-        return rc;
-    }
-    dr_err_clear(err);
-    dr_sqldb_rollback(c->store->db);
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        c->state[i] = SQL_STORE_ABSENT;
-    }
-    return dr_sqldb_begin(c->store->db, err);
+    const enum dr_code rc = delete_and_look(arg, err);
+    DR_TRY(sql_store_abandon_if(arg, rc == DR_BUSY || (rc == DR_OK && !is_whole(arg))));
+    return rc;
+}
+
+/* Where deleting first is the only way, it waits longer. */
+static unsigned first_wait_ms(const struct sql_store_change *c)
+{
+    return sql_store_lock_obstacle(c->table) == NULL ? SQL_STORE_BRIEF_MS : SQL_STORE_PATIENT_MS;
 }
 
 /* ---- rows by name ---- */
@@ -327,17 +321,13 @@ static enum dr_code delete_some(struct sql_store_change *c, const uint64_t *pick
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                    struct dr_err *err)
 {
+    assert(dr_sql_is_guarded());
     if (c->range->mask != NULL) {
         return sql_store_mask_same(c, pick, count, err);
     }
     uint64_t each = sql_store_keys_each(c);
-    uint64_t found = 0;
     uint64_t *same = dr_arena_alloc(c->arena, (count + 1) * sizeof *same);
-    for (uint64_t i = 0; i < count; i++) {
-        if (c->state[pick[i]] == SQL_STORE_SAME) {
-            same[found++] = pick[i];
-        }
-    }
+    const uint64_t found = sql_store_pick(c, SQL_STORE_SAME, pick, count, same);
     for (uint64_t from = 0; from < found; from += each) {
         DR_TRY(delete_some(c, same + from, found - from < each ? found - from : each, err));
     }
@@ -346,30 +336,6 @@ enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *p
 
 /* ---- one transaction ---- */
 
-static enum dr_code erase_at_once(struct sql_store_change *c, bool *is_done_out, struct dr_err *err)
-{
-    *is_done_out = false;
-    if (may_delete_first(c)) { /* after a failed take, rows are likely to be locked again */
-        return c->store->takes_skipped > 0 && c->table->may_lock
-                   ? DR_OK
-                   : delete_first(c, is_done_out, err);
-    }
-    if (!is_span(c)) {
-        return DR_OK;
-    }
-    DR_TRY(lock_span(c, err));
-    if (!is_whole(c)) {
-        return DR_OK;
-    }
-    DR_TRY(sql_store_check_epoch(c, err)); /* the locks keep the definition as it is now */
-    DR_TRY(delete_span(c, is_done_out, err));
-    if (!*is_done_out) {
-        dr_sqldb_rollback(c->store->db);
-        DR_TRY(dr_sqldb_begin(c->store->db, err));
-    }
-    return DR_OK;
-}
-
 static void mark_stayers(const struct sql_store_change *c)
 {
     for (uint64_t i = 0; i < c->batch->count; i++) {
@@ -377,54 +343,56 @@ static void mark_stayers(const struct sql_store_change *c)
     }
 }
 
-static enum dr_code tell_stayers(const struct sql_store_change *c, struct dr_err *err)
+static enum dr_code lock_picked(void *arg, struct dr_err *err)
 {
-    if (c->range->before_partial_commit == NULL ||
-        (!c->table->is_transactional && !c->range->is_moved)) {
+    struct sql_store_change *c = arg;
+    DR_TRY(c->uses_span ? lock_span(c, err) : DR_OK);
+    c->uses_span = c->uses_span && is_whole(c);
+    if (c->uses_span) {
         return DR_OK;
     }
+    DR_TRY(sql_store_replace_locks(c, err));
+    return sql_store_look_at(c, c->pick, c->pick_count, SQL_STORE_LOOK_LOCK, err);
+}
+
+static enum dr_code change_picked(void *arg, struct dr_err *err)
+{
+    struct sql_store_change *c = arg;
+    if (c->uses_span) {
+        return delete_span(c, err);
+    }
+    DR_TRY(dr_fault_pass("store.sql.erase.looked", err));
+    DR_TRY(sql_store_change_same(c, c->pick, c->pick_count, err));
     mark_stayers(c);
-    return c->range->before_partial_commit(c->range->arg, err);
+    const bool tells = c->range->before_partial_commit != NULL &&
+                       (c->table->is_transactional || c->range->is_moved);
+    return tells ? c->range->before_partial_commit(c->range->arg, err) : DR_OK;
 }
 
-/* All of the transaction but its ends. */
-static enum dr_code delete_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                                  bool is_whole_batch, struct dr_err *err)
+static enum dr_code commit_elsewhere(void *arg, struct dr_err *err)
 {
-    bool is_done = false;
-    DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
-    if (is_whole_batch) {
-        DR_TRY(erase_at_once(c, &is_done, err));
-    }
-    if (!is_done) {
-        DR_TRY(sql_store_replace_locks(c, err));
-        DR_TRY(sql_store_look_at(c, pick, count, SQL_STORE_LOOK_LOCK, err));
-        DR_TRY(sql_store_check_epoch(c, err));
-        DR_TRY(dr_fault_pass("store.sql.erase.looked", err));
-        DR_TRY(sql_store_change_same(c, pick, count, err));
-        DR_TRY(tell_stayers(c, err));
-    }
-    if (c->range->before_commit != NULL) {
-        mark_stayers(c);
-        DR_TRY(dr_sqldb_watch(c->store->db, true, err)); /* the hook commits elsewhere */
-        DR_TRY(c->range->before_commit(c->range->arg, err));
-    }
-    return dr_fault_pass("store.sql.erase.deleted", err);
+    const struct sql_store_change *c = arg;
+    mark_stayers(c);
+    return c->range->before_commit(c->range->arg, err);
 }
 
-static enum dr_code erase_picked(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
-                                 bool is_whole_batch, struct dr_err *err)
+/* Tries one statement for a whole batch. Once that is abandoned, it names rows by their keys. */
+static enum dr_code erase_picked(struct sql_store_change *c, bool is_whole_batch,
+                                 struct dr_err *err)
 {
-    DR_TRY(dr_sqldb_begin(c->store->db, err));
-    const enum dr_code rc = delete_picked(c, pick, count, is_whole_batch, err);
-    if (rc != DR_OK) {
-        dr_sqldb_rollback(c->store->db);
-        if (is_whole_batch && !c->has_yielded) { /* otherwise some rows are committed apart */
-            sql_store_note_undone(c);
-        }
-        return explain_failure(c, rc, err);
-    }
-    return commit(c, err);
+    /* After a failed take, rows are likely to be locked again. */
+    const bool locks = !is_whole_batch || !may_delete_first(c) || c->is_abandoned ||
+                       (c->store->takes_skipped > 0 && c->table->may_lock);
+    struct dr_sql_transaction t = {.lock_wait_ms = locks ? 0 : first_wait_ms(c),
+                                   .read_takes_locks = locks,
+                                   .read = locks ? lock_picked : NULL,
+                                   .change = locks ? change_picked : delete_first,
+                                   .before_commit =
+                                       c->range->before_commit != NULL ? commit_elsewhere : NULL,
+                                   .begun = c->is_abandoned ? NULL : "store.sql.erase.begun",
+                                   .changed = "store.sql.erase.deleted"};
+    c->uses_span = is_whole_batch && !c->is_abandoned && !may_delete_first(c) && is_span(c);
+    return sql_store_transact(c, &t, err);
 }
 
 /* One transaction, counted. The items of one that failed or gave way count as locked. */
@@ -432,7 +400,13 @@ static enum dr_code try_erase(struct sql_store_change *c, const uint64_t *pick, 
                               bool is_whole_batch, struct dr_err *err)
 {
     c->has_yielded = false;
-    enum dr_code rc = erase_picked(c, pick, count, is_whole_batch, err);
+    c->pick = pick;
+    c->pick_count = count;
+    enum dr_code rc = erase_picked(c, is_whole_batch, err);
+    if (c->is_abandoned) {
+        rc = erase_picked(c, is_whole_batch, err);
+    }
+    c->tally->is_undone &= is_whole_batch && !c->has_yielded; /* or rows are committed apart */
     for (uint64_t i = 0; i < count; i++) {
         c->state[pick[i]] = rc == DR_OK ? c->state[pick[i]] : SQL_STORE_LOCKED;
         c->tally->erased += c->state[pick[i]] == SQL_STORE_SAME;
@@ -444,22 +418,11 @@ static enum dr_code try_erase(struct sql_store_change *c, const uint64_t *pick, 
     return rc;
 }
 
-static uint64_t pick_locked(const struct sql_store_change *c, uint64_t *pick)
-{
-    uint64_t count = 0;
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        if (c->state[i] == SQL_STORE_LOCKED && !c->is_double[i]) {
-            pick[count++] = i;
-        }
-    }
-    return count;
-}
-
 /* Retries the locked items. The rest of the batch is already committed, so the only failure that is
  * reported is a commit with an unknown outcome. */
 static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, struct dr_err *err)
 {
-    uint64_t count = pick_locked(c, pick);
+    uint64_t count = sql_store_pick(c, SQL_STORE_LOCKED, c->sorted, c->batch->count, pick);
     uint64_t each = c->has_yielded ? RETRY_ROWS_FIRST : count;
     const dr_mono_ms until = dr_mono_now() + UNLOCKED_RETRY_MS;
     for (int i = 0; i < LOCK_TRIES_MAX && count > 0; i++) {
@@ -479,20 +442,15 @@ static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, str
             has_yielded = has_yielded || c->has_yielded;
         }
         each = has_yielded ? (each + 3) / 4 : each; /* so that one busy row holds back no other */
-        count = pick_locked(c, pick);
+        count = sql_store_pick(c, SQL_STORE_LOCKED, c->sorted, c->batch->count, pick);
     }
     return DR_OK;
 }
 
 static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
 {
-    uint64_t count = 0;
     uint64_t *pick = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *pick);
-    for (uint64_t i = 0; i < c->batch->count; i++) {
-        if (!c->is_double[i]) {
-            pick[count++] = i;
-        }
-    }
+    const uint64_t count = sql_store_pick(c, SQL_STORE_ABSENT, c->sorted, c->batch->count, pick);
     DR_TRY(try_erase(c, pick, count, true, err));
     DR_TRY(erase_locked(c, pick, err));
     mark_stayers(c);
@@ -505,22 +463,23 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
     return DR_OK;
 }
 
+static enum dr_code ask_to_commit(void *arg, struct dr_err *err)
+{
+    struct sql_store_change *c = arg;
+    return sql_store_abandon_if(c, !c->range->may_commit(c->range->arg));
+}
+
 /* See dr_range.may_commit. */
 static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
 {
-    bool is_done = false;
-    c->tally->changed = c->batch->count;
-    if (!may_delete_first(c)) {
-        return DR_OK;
+    struct dr_sql_transaction t = {
+        .lock_wait_ms = first_wait_ms(c), .change = delete_first, .before_commit = ask_to_commit};
+    if (may_delete_first(c)) {
+        DR_TRY(sql_store_transact(c, &t, err));
+        c->tally->erased = c->is_abandoned ? 0 : c->batch->count;
     }
-    DR_TRY(dr_sqldb_begin(c->store->db, err));
-    const enum dr_code rc = delete_first(c, &is_done, err);
-    if (rc != DR_OK || !is_done || !c->range->may_commit(c->range->arg)) {
-        dr_sqldb_rollback(c->store->db);
-        return explain_failure(c, rc, err);
-    }
-    *c->tally = (struct dr_tally){.erased = c->batch->count};
-    return sql_store_end_change(c, DR_OK, err);
+    c->tally->changed = c->batch->count - c->tally->erased;
+    return DR_OK;
 }
 
 /* On PostgreSQL the short lock timeout is enough, and locking first would need the UPDATE
@@ -532,12 +491,8 @@ static enum dr_code delete_keys(struct sql_store_change *c, struct dr_err *err)
     for (uint64_t i = 0; i < count; i++) {
         c->state[i] = SQL_STORE_SAME;
     }
-    if (must_lock) {
-        DR_TRY(sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err));
-    }
-    for (uint64_t i = 0; i < count; i++) {
-        c->batch->item[i].has_stayed = c->state[i] != SQL_STORE_SAME;
-    }
+    DR_TRY(must_lock ? sql_store_look_at(c, c->sorted, count, SQL_STORE_LOOK_LOCK, err) : DR_OK);
+    mark_stayers(c);
     return sql_store_change_same(c, c->sorted, count, err);
 }
 
@@ -548,17 +503,8 @@ enum dr_code sql_store_delete_for_rehearsal(struct sql_store *s, const struct dr
     struct dr_tally unused;
     DR_TRY(sql_store_change_init(&c, s, r, batch, &unused, err));
     DR_TRY(refuse_code(&c, err));
-    DR_TRY(s->is_pg ? DR_OK : sql_store_hold_definition(&c, err));
     DR_TRY(sql_store_ask_locking(s, c.table, err)); /* being rolled back, it needs no snapshot */
     return c.table->key_count == 0 ? sql_store_keyless_delete(&c, err) : delete_keys(&c, err);
-}
-
-void sql_store_remember_table(struct sql_store *s, const char *name)
-{
-    if (s->last_table == NULL || strcmp(s->last_table, name) != 0) {
-        dr_free(s->last_table);
-        s->last_table = dr_strdup(name);
-    }
 }
 
 static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
@@ -572,7 +518,6 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
     if (c.has_values) {
         DR_TRY(sql_store_select_restorable(s, &c.walk, err));
     }
-    sql_store_remember_table(s, r->collection);
     return r->may_commit != NULL     ? erase_whole(&c, err)
            : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
                                      : erase_keys(&c, err);

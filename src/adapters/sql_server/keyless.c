@@ -6,11 +6,11 @@
  * for this batch's rows, and restore too few.
  *
  * There is no order to continue in, so one query reads the rows of many batches ahead. */
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
-#include "base/fault.h"
 
 enum { AHEAD_ROWS_MAX = 500000, AHEAD_BYTES_MAX = 48 * 1024 * 1024, UNLOCKED_TRIES_MAX = 8 };
 
@@ -176,8 +176,10 @@ static enum dr_code count_identical(struct sql_store_change *c, const struct dr_
     return q.rc;
 }
 
-enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err *err)
+enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err)
 {
+    struct sql_store_change *c = change;
+    assert(dr_sql_is_guarded());
     if (c->range->mask != NULL) {
         return sql_store_mask_keyless(c, err);
     }
@@ -204,30 +206,18 @@ enum dr_code sql_store_keyless_delete(struct sql_store_change *c, struct dr_err 
     return DR_OK;
 }
 
-static enum dr_code delete_checked(struct sql_store_change *c, struct dr_err *err)
-{
-    DR_TRY(dr_fault_pass("store.sql.erase.begun", err));
-    DR_TRY(c->table->skips_locks ? sql_store_limit_lock_waits(c->store, false, err) : DR_OK);
-    DR_TRY(c->store->is_pg ? DR_OK : sql_store_hold_definition(c, err));
-    DR_TRY(sql_store_keyless_delete(c, err));
-    return c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK;
-}
-
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err)
 {
-    DR_TRY(dr_sqldb_begin(c->store->db, err));
-    enum dr_code rc = delete_checked(c, err);
+    struct dr_sql_transaction t = {.lock_wait_ms = c->table->skips_locks ? SQL_STORE_PATIENT_MS : 0,
+                                   .change = sql_store_keyless_delete,
+                                   .begun = "store.sql.erase.begun"};
+    enum dr_code rc = sql_store_transact(c, &t, err);
     for (int i = 1; rc == DR_BUSY && c->table->skips_locks && i < UNLOCKED_TRIES_MAX; i++) {
-        dr_err_clear(err);
-        dr_sqldb_rollback(c->store->db); /* the row's holder may be waiting for one of ours */
+        dr_err_clear(err); /* the row's holder may have been waiting for one of ours */
         *c->tally = (struct dr_tally){0};
-        DR_TRY(dr_sqldb_begin(c->store->db, err));
-        rc = delete_checked(c, err);
+        rc = sql_store_transact(c, &t, err);
     }
-    if (rc != DR_OK) {
-        sql_store_note_undone(c);
-    }
-    DR_TRY(sql_store_end_change(c, rc, err));
+    DR_TRY(rc);
     if (c->tally->erased == c->batch->count && find_ahead(c, 0) != NULL) {
         c->store->ahead->is_erased = true;
     }

@@ -70,14 +70,7 @@ enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr
     }
     /* Before the snapshot is taken, or that could show an old definition. */
     DR_TRY(dr_sql_exec(&q, "LOCK TABLE %s IN ROW EXCLUSIVE MODE", t->from));
-    return sql_store_limit_lock_waits(c->store, true, err);
-}
-
-enum dr_code sql_store_hold_definition(struct sql_store_change *c, struct dr_err *err)
-{
-    DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    DR_TRY(dr_sql_exec(&q, "SELECT 1 FROM %s LIMIT 0 FOR UPDATE", c->table->from));
-    return sql_store_check_epoch(c, err);
+    return dr_sql_limit_lock_waits(q.db, SQL_STORE_BRIEF_MS, err);
 }
 
 /* Rows that others have locked are skipped; the next pass finds them again. */
@@ -88,11 +81,4 @@ const char *sql_store_lock_words(const struct sql_store_change *c)
                           : s->info->is_mysql ? s->info->version >= 80001
                                               : s->info->version >= 100600;
     return c->table->skips_locks ? "" : can_skip ? " FOR UPDATE SKIP LOCKED" : " FOR UPDATE";
-}
-
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err)
-{
-    const char *sql =
-        is_brief ? "SET LOCAL lock_timeout = '5ms'" : "SET LOCAL lock_timeout = '50ms'";
-    return s->is_pg ? dr_sqldb_exec(s->db, sql, NULL, 0, NULL, err) : DR_OK;
 }

@@ -4,27 +4,30 @@
 #include "adapters/sql_server/sql_private.h"
 
 struct rehearsal {
-    struct sql_store *store;
+    struct sql_store_change change; /* first, because the phases get its address */
     struct dr_range range;
     struct dr_undo_check *check;
     struct dr_batch *batch;
     bool is_deleted;
 };
 
-static enum dr_code run_rehearsal(struct rehearsal *r, struct dr_err *err)
+static enum dr_code read_first(void *arg, struct dr_err *err)
 {
+    struct rehearsal *r = arg;
+    DR_TRY(dr_sql_batch_read_first(sql_store_scan, r->change.store, &r->range, r->batch, err));
+    return sql_store_abandon_if(&r->change, r->batch->count == 0);
+}
+
+static enum dr_code run_rehearsal(void *arg, struct dr_err *err)
+{
+    struct rehearsal *r = arg;
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
-    DR_TRY(dr_sql_undo_check_begin(r->store->db, err));
-    DR_TRY(dr_sql_batch_read_first(sql_store_scan, r->store, &r->range, r->batch, err));
-    if (r->batch->count == 0) {
-        return DR_OK;
-    }
-    enum dr_code rc = sql_store_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    enum dr_code rc = sql_store_delete_for_rehearsal(r->change.store, &r->range, r->batch, err);
     r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
-    DR_TRY(sql_store_batch_init(&b, r->store, &r->range, r->batch, err));
+    DR_TRY(sql_store_batch_init(&b, r->change.store, &r->range, r->batch, err));
     DR_TRY(dr_sql_batch_rehearse(&b, r->check, err));
-    return dr_sql_undo_check_deferred(r->store->db, err);
+    return dr_sql_undo_check_deferred(r->change.store->db, err);
 }
 
 /* What keeps rows from being deleted is for the run to wait for or to report. */
@@ -51,7 +54,6 @@ static const char *name_obstacle(const struct rehearsal *r, enum dr_code rc)
 enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *range,
                                 struct dr_undo_check *check, struct dr_err *err)
 {
-    struct rehearsal r = {.store = s, .range = *range, .check = check};
     struct sql_store_table *t = NULL;
     DR_TRY(sql_store_table_get(s, range->collection, &t, err));
     if (t->key_count == 0 && t->by_enum == NULL &&
@@ -59,9 +61,12 @@ enum dr_code sql_store_rehearse(struct sql_store *s, const struct dr_range *rang
         dr_copy_text(check->obstacle, sizeof check->obstacle, DR_OBSTACLE_KEYLESS);
         return DR_OK;
     }
+    struct rehearsal r = {
+        .change = {.store = s, .range = range, .table = t}, .range = *range, .check = check};
+    struct dr_sql_transaction trial = {
+        .is_rehearsal = true, .read = read_first, .change = run_rehearsal};
     DR_TRY(dr_batch_create(&r.batch, err));
-    enum dr_code rc = run_rehearsal(&r, err);
-    dr_sql_undo_check_end(s->db);
+    enum dr_code rc = sql_store_transact(&r.change, &trial, err);
     sql_store_table_forget(s, range->collection);
     const char *obstacle = name_obstacle(&r, rc);
     dr_batch_destroy(r.batch);

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
-#include "base/fault.h"
 #include "base/hash.h"
 #include "sql/rows/mask.h"
 
@@ -90,22 +89,13 @@ enum dr_code sql_store_batch_init(struct dr_sql_batch *b, struct sql_store *s,
     return DR_OK;
 }
 
-static enum dr_code commit(void *db, struct dr_err *err)
-{
-    DR_TRY(dr_sqldb_commit(db, err));
-    if (dr_fault_pass("store.sql.restore.committed", err) != DR_OK) {
-        return dr_fail(err, DR_UNKNOWN, "the answer to the commit was lost");
-    }
-    return DR_OK;
-}
-
 /* The caller rolls back what is left. */
 static enum dr_code restore_rows(struct sql_store *s, const struct dr_range *range,
                                  const struct dr_batch *batch, struct dr_tally *tally,
                                  struct dr_err *err)
 {
-    static const struct dr_sql_restorer restorer = {"store.sql.restore.begun",
-                                                    "store.sql.restore.inserted", commit};
+    static const struct dr_sql_restorer restorer = {
+        "store.sql.restore.begun", "store.sql.restore.inserted", "store.sql.restore.committed"};
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
     DR_TRY(sql_store_batch_init(&b, s, range, batch, err));
     if (dr_sql_batch_mode(&b) != DR_RESTORE_COMPARE) {

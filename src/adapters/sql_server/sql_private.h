@@ -13,6 +13,7 @@
 #include "sql/text/sqlclock.h"
 #include "sql/walk/key_list.h"
 #include "sql/walk/survey.h"
+#include "sql/walk/transaction.h"
 #include "sql/walk/undo_check.h"
 #include "store/store.h"
 
@@ -22,6 +23,8 @@ enum {
     SQL_STORE_FACTS_MS = 30000,   /* triggers and references are looked up again after this */
     SQL_STORE_KEYS_MAX = 1000,    /* keys of one statement */
     SQL_STORE_PARAMS_MAX = 30000, /* servers take 65535 */
+    SQL_STORE_BRIEF_MS = 5,       /* waits for a lock */
+    SQL_STORE_PATIENT_MS = 50,
 };
 
 /* How a filter sees a column's values. SQL_STORE_PLAIN is compared as the text that is read of it.
@@ -368,7 +371,11 @@ struct sql_store_change {
     struct dr_str key_text;
     uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
     bool has_values;
-    bool has_yielded; /* a DELETE gave way to the lock of another session */
+    bool has_yielded;     /* a DELETE gave way to the lock of another session */
+    bool is_abandoned;    /* the transaction was rolled back, without an error */
+    bool uses_span;       /* it names its rows as one range of the key */
+    const uint64_t *pick; /* its items */
+    uint64_t pick_count;
 };
 enum dr_code sql_store_change_init(struct sql_store_change *c, void *impl, const struct dr_range *r,
                                    const struct dr_batch *batch, struct dr_tally *tally,
@@ -387,6 +394,9 @@ static inline void dr_auto_change(struct sql_store_change *c)
 /* Finds the first item with this key. */
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
                          uint64_t *at_out);
+/* Copies the items of `pick` that are in `state` to `left`, without doubles, and counts them. */
+uint64_t sql_store_pick(const struct sql_store_change *c, enum sql_store_state state,
+                        const uint64_t *pick, uint64_t count, uint64_t *left);
 enum sql_store_look { SQL_STORE_LOOK, SQL_STORE_LOOK_LOCK };
 /* Finds the state of the items listed in `pick`. */
 enum dr_code sql_store_look_at(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
@@ -410,28 +420,25 @@ const char *sql_store_lock_obstacle(const struct sql_store_table *t); /* NULL: t
 /* A transaction that deletes what SQL_STORE_LOOK_LOCK has seen calls this before its first query.
  */
 enum dr_code sql_store_replace_locks(const struct sql_store_change *c, struct dr_err *err);
-/* On MariaDB and MySQL, locks the definition and checks it before a DELETE, which could not be
- * undone after a change of engine. */
-enum dr_code sql_store_hold_definition(struct sql_store_change *c, struct dr_err *err);
 const char *sql_store_lock_words(const struct sql_store_change *c);
-enum dr_code sql_store_limit_lock_waits(struct sql_store *s, bool is_brief, struct dr_err *err);
 
 /* ---- erase.c, take.c, keyless.c ---- */
 enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take *take,
                             struct dr_err *err);
-/* The only transaction of the batch has failed before its COMMIT. */
-void sql_store_note_undone(const struct sql_store_change *c);
+/* Runs `t` on c->table, with `c` as its argument. A phase may return sql_store_abandon_if. */
+enum dr_code sql_store_transact(struct sql_store_change *c, struct dr_sql_transaction *t,
+                                struct dr_err *err);
+enum dr_code sql_store_abandon_if(struct sql_store_change *c, bool condition);
 /* Whether a DELETE may hold the expression, and so run in its time zone. */
 bool sql_store_may_delete_by_expression(const struct sql_store_change *c);
 /* Whether DELETE returns its rows and can be rolled back, so that they may be examined afterwards.
  */
 bool sql_store_can_delete_first(const struct sql_store *s, const struct sql_store_table *t);
-/* With sql_store_limit_lock_waits, a DELETE that fails with DR_BUSY rather than wait for a row. */
+/* With a lock_wait_ms, a DELETE that fails with DR_BUSY rather than wait for a row. */
 void sql_store_add_delete(const struct sql_store_change *c, struct dr_sql_script *q);
 /* Deletes or masks those of the picked items that are locked and unchanged. */
 enum dr_code sql_store_change_same(struct sql_store_change *c, const uint64_t *pick, uint64_t count,
                                    struct dr_err *err);
-void sql_store_remember_table(struct sql_store *s, const char *name);
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                              struct dr_tally *tally, struct dr_err *err);
 /* Deletes what it can of the batch in the caller's transaction, and sets has_stayed. */
@@ -443,12 +450,9 @@ enum dr_code sql_store_keyless_scan(struct sql_store *s, const struct dr_range *
                                     const struct dr_cursor *from, struct dr_batch *batch,
                                     struct dr_err *err);
 void sql_store_forget_lists(struct sql_store *s);
-enum dr_code sql_store_keyless_delete(struct sql_store_change *c,
-                                      struct dr_err *err); /* without a commit */
+enum dr_code sql_store_keyless_delete(void *change, struct dr_err *err); /* without a commit */
 enum dr_code sql_store_keyless_erase(struct sql_store_change *c, struct dr_err *err);
 enum dr_code sql_store_keyless_probe(struct sql_store_change *c, struct dr_err *err);
-enum dr_code sql_store_check_epoch(struct sql_store_change *c, struct dr_err *err);
-enum dr_code sql_store_end_change(struct sql_store_change *c, enum dr_code rc, struct dr_err *err);
 
 /* ---- update.c ---- */
 /* Locks the rows of the batch that are still selected. DR_BUSY if one is in use. */

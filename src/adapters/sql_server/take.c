@@ -25,7 +25,7 @@ enum {
 };
 
 struct taking {
-    struct sql_store_change change;
+    struct sql_store_change change; /* first, because the phases get its address */
     struct dr_take *take;
     uint64_t rows_max;   /* of the span */
     uint64_t unreturned; /* rows that were deleted without being returned */
@@ -301,17 +301,13 @@ static enum dr_code change_locked(struct taking *x, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
+static enum dr_code delete_batch(void *arg, struct dr_err *err)
 {
+    struct taking *x = arg;
     struct sql_store_change *c = &x->change;
     struct dr_batch *batch = x->take->batch;
-    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, true, err)
-                           : sql_store_hold_definition(c, err));
     DR_TRY(take_next(x, err));
-    if (batch->count == 0) {
-        return DR_OK;
-    }
-    DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
+    DR_TRY(sql_store_abandon_if(c, batch->count == 0));
     DR_TRY(c->has_values ? sql_store_set_schema(c->store, c->table, batch, err) : DR_OK);
     dr_mask_note_schema(c->range, batch);
     batch->may_read_on = !c->store->info->is_pooled; /* a pool may keep a connection waiting */
@@ -324,12 +320,11 @@ static enum dr_code delete_batch(struct taking *x, struct dr_err *err)
                : DR_OK;
 }
 
-static enum dr_code hand_over(struct taking *x, struct dr_err *err)
+static enum dr_code hand_over(void *arg, struct dr_err *err)
 {
-    struct sql_store_change *c = &x->change;
-    struct dr_batch *batch = x->take->batch;
-    c->table->was_walked = batch->is_end;
-
+    struct taking *x = arg;
+    const struct dr_batch *batch = x->take->batch;
+    x->change.table->was_walked = batch->is_end;
     x->take->count = batch->count + x->unreturned;
     x->take->is_full = x->has_end;
     DR_TRY(dr_fault_pass("store.sql.take.deleted", err));
@@ -339,13 +334,12 @@ static enum dr_code hand_over(struct taking *x, struct dr_err *err)
 static enum dr_code take_batch(struct taking *x, struct dr_err *err)
 {
     struct sql_store_change *c = &x->change;
-    DR_TRY(dr_sqldb_begin(c->store->db, err));
-    sql_store_remember_table(c->store, c->range->collection);
-    const enum dr_code rc = delete_batch(x, err);
-    if (rc == DR_OK && x->take->batch->count > 0) {
-        return sql_store_end_change(c, hand_over(x, err), err);
+    struct dr_sql_transaction t = {
+        .lock_wait_ms = SQL_STORE_BRIEF_MS, .change = delete_batch, .before_commit = hand_over};
+    const enum dr_code rc = sql_store_transact(c, &t, err);
+    if (!t.is_undone) {
+        return rc;
     }
-    dr_sqldb_rollback(c->store->db);
     c->store->takes_skipped = rc == DR_OK ? 0 : BACK_OFF_BATCHES;
     if (rc == DR_UNREACHABLE || rc == DR_NOMEM) {
         return rc;
@@ -383,15 +377,16 @@ static enum dr_code take_unread(struct sql_store *s, const struct dr_range *r, s
     return rc;
 }
 
-static enum dr_code update_scanned(struct taking *x, struct dr_err *err)
+static enum dr_code lock_scanned(void *change, struct dr_err *err)
 {
-    struct sql_store_change *c = &x->change;
-    DR_TRY(c->store->is_pg ? sql_store_limit_lock_waits(c->store, false, err)
-                           : sql_store_hold_definition(c, err));
-    DR_TRY(sql_store_lock_all(c, err));
-    DR_TRY(c->store->is_pg ? sql_store_check_epoch(c, err) : DR_OK);
+    return sql_store_lock_all(change, err);
+}
+
+static enum dr_code update_scanned(void *arg, struct dr_err *err)
+{
+    struct sql_store_change *c = arg;
     DR_TRY(sql_store_update_same(c, err));
-    return c->batch->count > 0 ? hand_over(x, err) : DR_OK;
+    return sql_store_abandon_if(c, c->batch->count == 0);
 }
 
 /* The new values of an update are known only inside its transaction, so it takes what it scans. */
@@ -404,9 +399,13 @@ static enum dr_code take_scanned(struct sql_store *s, const struct dr_range *r,
     DR_TRY(sql_store_scan(s, r, take->budget, take->from, take->batch, err));
     take->batch->may_read_on = false;
     enum dr_code rc = sql_store_change_init(&x.change, s, r, take->batch, &unused, err);
-    if (rc == DR_OK && take->batch->count > 0 && (rc = dr_sqldb_begin(s->db, err)) == DR_OK) {
-        sql_store_remember_table(s, r->collection);
-        rc = sql_store_end_change(&x.change, update_scanned(&x, err), err);
+    if (rc == DR_OK && take->batch->count > 0) {
+        struct dr_sql_transaction t = {.lock_wait_ms = SQL_STORE_PATIENT_MS,
+                                       .read_takes_locks = true,
+                                       .read = lock_scanned,
+                                       .change = update_scanned,
+                                       .before_commit = hand_over};
+        rc = sql_store_transact(&x.change, &t, err);
     }
     sql_store_change_fini(&x.change);
     return rc;
@@ -417,9 +416,13 @@ enum dr_code sql_store_take(void *impl, const struct dr_range *r, struct dr_take
 {
     struct dr_range range = *r;
     range.updated = dr_mask_is_update(r->mask) ? take->batch : NULL;
-    DR_TRY(take_unread(impl, &range, take, err));
+    enum dr_code rc = take_unread(impl, &range, take, err);
     /* A take that was begun early only tries the shortcut. */
-    return range.updated != NULL && take->count == 0 && take->after_reading == NULL
-               ? take_scanned(impl, &range, take, err)
-               : DR_OK;
+    if (rc == DR_OK && range.updated != NULL && take->count == 0 && take->after_reading == NULL) {
+        rc = take_scanned(impl, &range, take, err);
+    }
+    if (rc != DR_OK) {
+        sql_store_table_forget(impl, r->collection);
+    }
+    return rc;
 }

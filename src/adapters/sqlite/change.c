@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/fault.h"
 
 enum {
     CHANGE_BLOCK_BYTES = 16 * 1024,
@@ -68,8 +67,10 @@ static enum dr_code load_change(struct change *c, struct dr_err *err)
     return DR_OK;
 }
 
-static enum dr_code refuse_triggers(const struct change *c, struct dr_err *err)
+static enum dr_code load_for_writing(struct change *c, struct dr_err *err)
 {
+    assert(dr_sql_is_guarded());
+    DR_TRY(load_change(c, err));
     return c->range->mask != NULL
                ? DR_OK
                : dr_sql_guard_delete(c->table->described, c->range->allows_triggers, true, err);
@@ -358,8 +359,9 @@ static enum dr_code erase_unchanged(struct change *c, struct dr_err *err)
     return c->sql.rc;
 }
 
-static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
+static enum dr_code check_epoch(void *arg, struct dr_err *err)
 {
+    const struct change *c = arg;
     uint64_t epoch = 0;
     DR_TRY(sqlite_epoch(c->store, c->range->collection, &epoch, err));
     if (epoch != c->range->epoch) {
@@ -371,27 +373,26 @@ static enum dr_code check_epoch(const struct change *c, struct dr_err *err)
     return DR_OK;
 }
 
-/* Inside the transaction. */
-static enum dr_code run_erase(struct change *c, struct dr_err *err)
+/* The table is only known inside the transaction, so the count of held rows begins here. */
+static enum dr_code run_erase(void *arg, struct dr_err *err)
 {
+    struct change *c = arg;
     uint64_t mark = 0;
-    DR_TRY(dr_fault_pass("store.sqlite.erase.begun", err));
-    DR_TRY(check_epoch(c, err));
-    DR_TRY(load_change(c, err));
-    DR_TRY(refuse_triggers(c, err));
-    DR_TRY(sqlite_begin_watch(c->node, c->table, c->range->mask != NULL, err));
+    DR_TRY(load_for_writing(c, err));
+    DR_TRY(dr_sql_legal_watch(c->node->db, &c->table->legal, c->table->described,
+                              c->range->mask != NULL ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err));
+    DR_TRY(dr_sqldb_watch(c->node->db, false, err));
     DR_TRY(sqlite_node_mark(c->node, c->table->name, &mark, err));
     c->node->writes++;
     bool is_unchanged = c->batch->read_mark != 0 && c->batch->read_mark == mark;
-    DR_TRY(is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err));
-    DR_TRY(dr_sqldb_watch(c->node->db, true, err));
-    if (c->range->before_partial_commit != NULL) {
-        DR_TRY(c->range->before_partial_commit(c->range->arg, err));
-    }
-    if (c->range->before_commit != NULL) {
-        DR_TRY(c->range->before_commit(c->range->arg, err));
-    }
-    return dr_fault_pass("store.sqlite.erase.deleted", err);
+    return is_unchanged ? erase_unchanged(c, err) : erase_carefully(c, err);
+}
+
+static enum dr_code call_hooks(void *arg, struct dr_err *err)
+{
+    const struct dr_range *r = ((const struct change *)arg)->range;
+    DR_TRY(r->before_partial_commit != NULL ? r->before_partial_commit(r->arg, err) : DR_OK);
+    return r->before_commit != NULL ? r->before_commit(r->arg, err) : DR_OK;
 }
 
 enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
@@ -404,12 +405,19 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
     if (tally->changed == batch->count) {
         return DR_OK;
     }
-    DR_TRY(sqlite_begin_write(c.node, err));
-    enum dr_code rc = run_erase(&c, err);
+    struct dr_sql_transaction t = {.db = c.node->db,
+                                   .table = r->collection,
+                                   .check = check_epoch,
+                                   .change = run_erase,
+                                   .before_commit = call_hooks,
+                                   .arg = &c,
+                                   .begun = "store.sqlite.erase.begun",
+                                   .changed = "store.sqlite.erase.deleted",
+                                   .committed = "store.sqlite.erase.committed"};
+    const enum dr_code rc = dr_sql_transact(&t, err);
     dr_sqldb_set_watch(c.node->db, NULL, NULL);
-    rc = sqlite_end_write(c.node, rc, "store.sqlite.erase.committed", err);
     if (rc != DR_OK) {
-        *tally = (struct dr_tally){0};
+        *tally = (struct dr_tally){.is_undone = t.is_undone && r->before_commit == NULL};
     }
     return rc;
 }
@@ -420,8 +428,7 @@ enum dr_code sqlite_delete_for_rehearsal(struct sqlite_store *s, const struct dr
     DR_AUTO(change) struct change c = {0};
     struct dr_tally unused = {0};
     DR_TRY(init_change(&c, s, r, batch, &unused, err));
-    DR_TRY(load_change(&c, err));
-    DR_TRY(refuse_triggers(&c, err));
+    DR_TRY(load_for_writing(&c, err));
     return erase_carefully(&c, err);
 }
 

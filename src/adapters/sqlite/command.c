@@ -128,13 +128,14 @@ enum dr_code sqlite_command(void *impl, const char *node, const struct dr_store_
 {
     struct sqlite_node *n = NULL;
     DR_TRY(sqlite_node_find(impl, node, &n, err));
-    DR_TRY(sqlite_begin_write(n, err));
+    DR_TRY(dr_sqldb_begin(n->db, err));
     n->writes++;
     const enum dr_code rc = run_all(impl, n, first, err);
     if (rc != DR_OK) {
         dr_wrap(err, "node %s", n->name);
+        dr_sqldb_rollback(n->db);
     }
-    return sqlite_end_write(n, rc, "store.sqlite.command.committed", err);
+    return rc != DR_OK ? rc : dr_sql_commit(n->db, "store.sqlite.command.committed", err);
 }
 
 enum dr_code sqlite_can_run(void *impl, const char *node, const struct dr_store_command *c,

@@ -59,14 +59,6 @@ enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *
     return dr_sql_legal_read(n->db, n->holds, t->described, t->arena, &t->legal, err);
 }
 
-enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                bool is_mask, struct dr_err *err)
-{
-    DR_TRY(dr_sql_legal_watch(n->db, &t->legal, t->described,
-                              is_mask ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE, err));
-    return dr_sqldb_watch(n->db, false, err);
-}
-
 uint64_t sqlite_count_held(struct sqlite_node *n, struct dr_sql_script *x,
                            const struct sqlite_walk *w, const struct dr_filter *f)
 {

@@ -10,7 +10,6 @@
 
 #include "adapters/sqlite/moment.h"
 #include "adapters/sqlite/sqlite_private.h"
-#include "base/fault.h"
 #include "base/hash.h"
 #include "base/words.h"
 
@@ -280,20 +279,6 @@ enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err)
     return dr_fail(err, DR_UNKNOWN,
                    "node %s: %s: the commit failed and its outcome is not known (SQLite: %s)",
                    n->name, n->path, sqlite3_errstr(primary));
-}
-
-enum dr_code sqlite_end_write(struct sqlite_node *n, enum dr_code rc, const char *committed,
-                              struct dr_err *err)
-{
-    if (rc != DR_OK) {
-        dr_sqlite_rollback(&n->sql);
-        return rc;
-    }
-    DR_TRY(sqlite_commit(n, err));
-    if (dr_fault_pass(committed, err) != DR_OK) {
-        return dr_fail(err, DR_UNKNOWN, "node %s: the answer to the commit was lost", n->name);
-    }
-    return DR_OK;
 }
 
 enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t *out,

@@ -19,29 +19,26 @@ static enum dr_code decode_batch(struct dr_sql_batch *b, struct sqlite_store *s,
     return batch->schema == NULL ? sqlite_decode_format_1(n, b, err) : DR_OK;
 }
 
-static enum dr_code commit(void *node, struct dr_err *err)
-{
-    return sqlite_end_write(node, DR_OK, "store.sqlite.restore.committed", err);
-}
-
 enum dr_code sqlite_restore(void *impl, const struct dr_range *r, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err)
 {
     static const struct dr_sql_restorer restorer = {"store.sqlite.restore.begun",
-                                                    "store.sqlite.restore.inserted", commit};
+                                                    "store.sqlite.restore.inserted",
+                                                    "store.sqlite.restore.committed"};
     struct sqlite_node *n = NULL;
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
     const bool is_compared = r->restore != NULL && r->restore->mode == DR_RESTORE_COMPARE;
     *tally = (struct dr_tally){0};
     DR_TRY(sqlite_node_find(impl, r->node, &n, err));
-    DR_TRY(is_compared ? sqlite_begin_read(n, err) : sqlite_begin_write(n, err));
+    DR_TRY(is_compared ? sqlite_begin_read(n, err) : dr_sqldb_begin(n->db, err));
     n->writes++;
     sqlite_twins_forget(n);
     enum dr_code rc = decode_batch(&b, impl, n, r, batch, err);
     if (rc == DR_OK) {
-        rc = dr_sql_batch_restore(&b, &restorer, n, tally, err);
+        rc = dr_sql_batch_restore(&b, &restorer, n->db, tally, err);
     }
-    dr_sqlite_rollback(&n->sql);
+    dr_sqldb_rollback(n->db);
+    sqlite_end_read(n);
     return rc;
 }
 
@@ -74,7 +71,7 @@ struct rehearsal {
     struct dr_range range;
     struct dr_batch *batch;
     struct dr_undo_check *check;
-    bool is_too_large;
+    bool is_too_large, is_deleted;
 };
 
 static enum dr_code read_first(struct rehearsal *r, struct dr_err *err)
@@ -100,24 +97,12 @@ static enum dr_code give_up(const struct rehearsal *r, const char *obstacle, str
     return DR_OK;
 }
 
-/* The caller rolls back. */
-static enum dr_code rehearse(const struct rehearsal *r, struct dr_err *err)
+static enum dr_code rehearse(void *arg, struct dr_err *err)
 {
+    struct rehearsal *r = arg;
     DR_AUTO(sql_batch) struct dr_sql_batch b = {0};
-    (void)sqlite3_busy_timeout(r->node->sql.db, REHEARSAL_BUSY_MS);
-    enum dr_code rc = sqlite_begin_write(r->node, err);
-    (void)sqlite3_busy_timeout(r->node->sql.db, SQLITE_BUSY_MS);
-    if (rc == DR_OK) {
-        rc = sqlite_delete_for_rehearsal(r->store, &r->range, r->batch, err);
-    }
-    const bool is_misfit = rc == DR_REFUSED && r->range.mask != NULL;
-    if (rc != DR_OK && rc != DR_NOMEM && !is_misfit) {
-        return give_up(r,
-                       rc == DR_BUSY       ? "the file is in use"
-                       : rc == DR_READONLY ? "the file is read-only"
-                                           : "its first rows cannot be changed now",
-                       err);
-    }
+    const enum dr_code rc = sqlite_delete_for_rehearsal(r->store, &r->range, r->batch, err);
+    r->is_deleted = rc == DR_OK || (rc == DR_REFUSED && r->range.mask != NULL);
     DR_TRY(rc);
     DR_TRY(decode_batch(&b, r->store, r->node, &r->range, r->batch, err));
     return dr_sql_batch_rehearse(&b, r->check, err);
@@ -139,7 +124,13 @@ enum dr_code sqlite_check_undo(void *impl, const struct dr_range *range,
     if (r.is_too_large || batch->count == 0) {
         return give_up(&r, r.is_too_large ? DR_OBSTACLE_KEYLESS : "no row can be changed now", err);
     }
-    rc = rehearse(&r, err);
-    dr_sqlite_rollback(&r.node->sql);
-    return rc;
+    struct dr_sql_transaction t = {
+        .db = r.node->db, .is_rehearsal = true, .change = rehearse, .arg = &r};
+    (void)sqlite3_busy_timeout(r.node->sql.db, REHEARSAL_BUSY_MS);
+    rc = dr_sql_transact(&t, err);
+    (void)sqlite3_busy_timeout(r.node->sql.db, SQLITE_BUSY_MS);
+    const char *obstacle = rc == DR_BUSY       ? "the file is in use"
+                           : rc == DR_READONLY ? "the file is read-only"
+                                               : "its first rows cannot be changed now";
+    return r.is_deleted || rc == DR_NOMEM ? rc : give_up(&r, obstacle, err);
 }

@@ -10,6 +10,7 @@
 #include "sql/select/purge_spec.h"
 #include "sql/table/guard.h"
 #include "sql/walk/key_list.h"
+#include "sql/walk/transaction.h"
 #include "store/store.h"
 
 enum {
@@ -139,9 +140,6 @@ void sqlite_end_read(struct sqlite_node *n);
 enum dr_code sqlite_begin_write(struct sqlite_node *n, struct dr_err *err);
 /* DR_UNKNOWN when the outcome cannot be told; rolled back on every failure. */
 enum dr_code sqlite_commit(struct sqlite_node *n, struct dr_err *err);
-/* Commits and passes the fault point `committed` if `rc` is DR_OK, and rolls back otherwise. */
-enum dr_code sqlite_end_write(struct sqlite_node *n, enum dr_code rc, const char *committed,
-                              struct dr_err *err);
 /* A PRAGMA that every batch asks for; unlike a script's, it stays prepared. */
 enum dr_code sqlite_read_pragma(struct sqlite_node *n, const char *text, int64_t *out,
                                 struct dr_err *err);
@@ -296,9 +294,6 @@ enum dr_code sqlite_walk_rows(struct sqlite_node *n, const struct sqlite_walk *w
                               struct dr_err *err);
 
 /* ---- legal.c ---- */
-/* Inside the transaction: counts the held rows, if changing `t` could reach them. */
-enum dr_code sqlite_begin_watch(struct sqlite_node *n, const struct sqlite_open_table *t,
-                                bool is_mask, struct dr_err *err);
 extern const struct dr_legal_ops sqlite_legal_ops;
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err);

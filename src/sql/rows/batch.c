@@ -8,6 +8,7 @@
 #include "data/consent.h"
 #include "sql/rows/mask.h"
 #include "sql/rows/update.h"
+#include "sql/walk/transaction.h"
 #include "sql/walk/undo_check.h"
 
 enum { BLOCK_BYTES = 64 * 1024 };
@@ -212,7 +213,8 @@ static enum dr_code load_rows(struct dr_sql_batch *b, struct dr_tally *tally, st
 }
 
 enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, const struct dr_sql_restorer *restorer,
-                                  void *arg, struct dr_tally *tally_out, struct dr_err *err)
+                                  struct dr_sqldb *db, struct dr_tally *tally_out,
+                                  struct dr_err *err)
 {
     const bool is_written = dr_sql_batch_mode(b) == DR_RESTORE_WRITE;
     struct dr_tally tally = {0};
@@ -220,7 +222,7 @@ enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b, const struct dr_sql_re
     DR_TRY(load_rows(b, &tally, err));
     if (is_written) {
         DR_TRY(dr_fault_pass(restorer->inserted, err));
-        DR_TRY(restorer->commit(arg, err));
+        DR_TRY(dr_sql_commit(db, restorer->committed, err));
     }
     *tally_out = tally;
     return DR_OK;

@@ -43,17 +43,16 @@ void dr_sql_batch_reject(struct dr_sql_batch *b, uint64_t i, enum dr_reject_caus
 
 enum dr_restore_mode dr_sql_batch_mode(const struct dr_sql_batch *b);
 
-/* How a store ends a restore. */
 struct dr_sql_restorer {
-    const char *begun, *inserted; /* fault points */
-    enum dr_code (*commit)(void *arg, struct dr_err *err);
+    const char *begun, *inserted, *committed; /* fault points */
 };
 /* As dr_store_restore, inside the caller's transaction, which it commits in DR_RESTORE_WRITE. The
  * caller rolls back what is left. DR_RESTORE_COMPARE needs no transaction. Sets *tally_out only on
  * success. */
 DR_MUST enum dr_code dr_sql_batch_restore(struct dr_sql_batch *b,
-                                          const struct dr_sql_restorer *restorer, void *arg,
-                                          struct dr_tally *tally_out, struct dr_err *err);
+                                          const struct dr_sql_restorer *restorer,
+                                          struct dr_sqldb *db, struct dr_tally *tally_out,
+                                          struct dr_err *err);
 /* As dr_store_probe, inside the caller's transaction. */
 DR_MUST enum dr_code dr_sql_batch_probe(struct dr_sql_batch *b, struct dr_sqldb *db,
                                         struct dr_tally *tally_out, struct dr_err *err);

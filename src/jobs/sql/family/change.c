@@ -2,6 +2,7 @@
 /* Deletes and changes rows inside the batch's transaction, and puts them into its frame. */
 #include "jobs/sql/family/run_private.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #include "base/array.h"
@@ -105,23 +106,13 @@ static void add_section(const struct recording *what, uint64_t count, bool is_jo
 }
 
 /* Before a transaction first changes a table. Any other new definition can wait for the check at
- * the end, because the transaction is then rolled back. The subquery keeps the engine as it is. */
+ * the end, because the transaction is then rolled back. */
 static void hold_engine(struct family_run *r, struct family_table *t)
 {
-    struct dr_sql_script *x = &r->db.x;
-    if (x->dialect != DR_SQL_MARIADB || t->held_in == r->frames_begun) {
-        return;
-    }
-    t->held_in = r->frames_begun;
-    dr_sql_bind_text(x, t->schema);
-    dr_sql_bind_text(x, t->name);
-    if (dr_sql_count(x,
-                     "SELECT count(*), (SELECT 1 FROM %s LIMIT 0 FOR UPDATE) "
-                     "FROM information_schema.TABLES t WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? "
-                     "AND ENGINE <> 'InnoDB' AND NOT EXISTS (SELECT 1 FROM "
-                     "information_schema.ENGINES WHERE ENGINE = t.ENGINE AND SAVEPOINTS = 'YES')",
-                     t->quoted) > 0) {
-        dr_sql_fail(x, DR_STALE, "the engine of %s has changed; it is read again", t->shown);
+    assert(dr_sql_is_guarded());
+    if (r->db.x.dialect == DR_SQL_MARIADB && t->held_in != r->frames_begun) {
+        t->held_in = r->frames_begun;
+        dr_sql_hold_engine(&r->db.x, t->schema, t->name, t->quoted);
     }
 }
 

@@ -181,18 +181,29 @@ static void let_writers_in(struct family_db *db)
     db->locked_at = 0;
 }
 
-void family_begin(struct family_db *db)
+static bool prepare_transaction(struct family_db *db)
 {
-    bool is_file = db->x.dialect == DR_SQL_SQLITE;
-    if (is_file) {
+    if (db->x.dialect == DR_SQL_SQLITE) {
         let_writers_in(db);
+        db->locked_at = db->locked_at == 0 ? dr_mono_now() : db->locked_at;
     }
     tune_for_lists(db); /* the loader sends its statements itself */
-    if (family_is_connected(db)) {
-        dr_sql_begin(&db->x);
+    return family_is_connected(db);
+}
+
+void family_transact(struct family_db *db, struct dr_sql_transaction *t)
+{
+    t->db = db->server;
+    if (prepare_transaction(db)) {
+        db->x.rc = dr_sql_transact(t, &db->err);
     }
-    if (is_file && db->locked_at == 0) {
-        db->locked_at = dr_mono_now();
+    db->unlocked_at = dr_mono_now();
+}
+
+void family_begin(struct family_db *db)
+{
+    if (prepare_transaction(db)) {
+        dr_sql_begin(&db->x);
     }
 }
 

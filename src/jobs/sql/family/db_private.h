@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/clock.h"
-#include "sql/db/script.h"
+#include "sql/walk/transaction.h"
 #include "store/legal_hold.h"
 
 struct dr_sql_table;
@@ -66,7 +66,8 @@ void family_leave_zone(struct family_db *db, const char *zone);
  */
 uint64_t family_change(struct family_db *db, const struct dr_sql_table *t, unsigned event,
                        const char *head, const char *condition);
-/* On SQLite this first waits up to 0.1 s, so that other writers get their turn. */
+/* On SQLite these two first wait up to 0.1 s, so that other writers get their turn. */
+void family_transact(struct family_db *db, struct dr_sql_transaction *t);
 void family_begin(struct family_db *db);
 void family_commit(struct family_db *db);
 void family_rollback(struct family_db *db); /* also after a failure */

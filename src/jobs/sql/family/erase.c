@@ -115,8 +115,18 @@ static void erase_keyless(struct family_run *r, struct family_table *t)
     }
 }
 
-static void erase_families(struct family_run *r, const struct family_rows *keys)
+/* DR_STOPPED if the batch must be tried with fewer keys. */
+static enum dr_code judge_batch(const struct family_run *r)
 {
+    const bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
+    return !family_ok(&r->db) || r->stop == FAMILY_GOING || is_part ? r->db.x.rc : DR_STOPPED;
+}
+
+static enum dr_code erase_families(void *run, struct dr_err *err)
+{
+    struct family_run *r = run;
+    const struct family_rows *keys = r->roots;
+    r->has_begun = true;
     r->stop = FAMILY_GOING;
     r->is_alone = keys->count == 1;
     /* Its DELETE has no LIMIT. A time limit stands in for one, and a batch that overflows is rolled
@@ -124,11 +134,11 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     r->is_hasty = r->db.x.is_pg && !r->is_alone && !r->has_met_obstacle;
     if (keys->table->key.count == 0 && dr_json_get_flag(r->job, "allow_no_key")) {
         erase_keyless(r, keys->table);
-        return;
+        return judge_batch(r);
     }
     if (keys->table->key.count == 0) {
         family_purge_where(r, keys->table, family_erasable(&r->db, keys->table, keys->table->seed));
-        return;
+        return judge_batch(r);
     }
     struct family_rows locked = {0};
     if (!r->state.is_sweeping) {
@@ -144,6 +154,7 @@ static void erase_families(struct family_run *r, const struct family_rows *keys)
     if (locked.count < keys->count) { /* the application may have deleted a chosen row itself */
         family_orphans_erase(r, keys);
     }
+    return judge_batch(r);
 }
 
 static void advance(struct family_run *r, size_t count)
@@ -173,22 +184,32 @@ static uint64_t count_frame(struct family_run *r)
     return deleted;
 }
 
-static void commit(struct family_run *r, size_t roots, struct dr_step_report *report)
+static enum dr_code check_batch(void *run, struct dr_err *err)
 {
+    family_check_definitions(run);
+    family_originals_complete(run);
+    return judge_batch(run);
+}
+
+static enum dr_code archive_batch(void *run, struct dr_err *err)
+{
+    struct family_run *r = run;
+    const size_t roots = r->roots->count;
     const struct family_frame *f = &r->frame;
     r->state.is_begun = r->stop == FAMILY_FULL;
     if (!r->state.is_begun) {
         advance(r, roots);
     }
-    report->items = count_frame(r);
-    report->read = f->rows;
-    report->bytes = f->bytes;
-    report->is_full = 2 * f->rows >= r->rows_max;
-    family_journal_commit(r);
+    r->report->items = count_frame(r);
+    r->report->read = f->rows;
+    r->report->bytes = f->bytes;
+    r->report->is_full = 2 * f->rows >= r->rows_max;
+    const enum dr_code rc = family_journal_sync(r, err);
     r->roots_max = clamp(2 * r->roots_max, FAMILY_KEYS_PER_FRAME);
     r->rows_per_root = (f->rows + roots - 1) / roots;
     uint64_t bytes_per_row = f->rows == 0 ? 0 : f->bytes / f->rows;
     r->bytes_per_row = bytes_per_row > r->bytes_per_row / 2 ? bytes_per_row : r->bytes_per_row / 2;
+    return rc;
 }
 
 static void give_way(struct family_run *r, const struct family_rows *keys)
@@ -198,7 +219,6 @@ static void give_way(struct family_run *r, const struct family_rows *keys)
     bool is_locked = family_result(db, NULL) == DR_BUSY;
     r->has_met_obstacle |=
         is_locked || r->stop == FAMILY_HEAVY || r->frame.rows > SHRINK_FACTOR * r->rows_max;
-    family_rollback(db);
     family_leave_zone(db, r->model->zone); /* a failure may have left either setting behind */
     family_set(db, db->x.syntax->checks_on);
     if (r->stop == FAMILY_HEAVY) {
@@ -222,20 +242,18 @@ static void erase(struct family_run *r, const struct family_rows *keys,
 {
     struct family_db *db = &r->db;
     family_set(db, db->x.syntax->long_wait); /* MariaDB's SKIP LOCKED fails when the timeout is 0 */
-    family_journal_begin(r);
-    if (keys->count == 0 || !family_ok(db)) {
+    r->roots = keys;
+    r->report = report;
+    r->has_begun = false;
+    struct dr_sql_transaction t = {
+        .change = erase_families, .check = check_batch, .before_commit = archive_batch, .arg = r};
+    if (keys->count == 0) {
         dr_sql_fail(&db->x, DR_CORRUPT, "the archive does not match the collected keys");
-        return;
     }
-    erase_families(r, keys);
-    bool is_part = r->stop == FAMILY_FULL && r->is_alone && r->rows_max > 0;
-    if (r->stop == FAMILY_GOING || is_part) {
-        family_check_definitions(r);
-        family_originals_complete(r);
-    }
-    if (family_ok(db) && (r->stop == FAMILY_GOING || is_part)) {
-        commit(r, keys->count, report);
-    } else if (family_ok(db) || (db->x.rc == DR_BUSY && !r->state.is_begun)) {
+    family_journal_transact(r, &t);
+    const bool is_cut_short = db->x.rc == DR_STOPPED && r->stop != FAMILY_GOING;
+    if (r->has_begun && t.is_undone &&
+        (is_cut_short || (db->x.rc == DR_BUSY && !r->state.is_begun))) {
         give_way(r, keys);
     }
 }
@@ -243,8 +261,8 @@ static void erase(struct family_run *r, const struct family_rows *keys,
 static void save_state(struct family_run *r)
 {
     r->unsaved_batches = 0;
-    family_journal_begin(r);
-    family_journal_commit(r);
+    struct dr_sql_transaction t = {.before_commit = family_journal_sync, .arg = r};
+    family_journal_transact(r, &t);
 }
 
 /* Orphans are rare, so they are looked for without a transaction first. */

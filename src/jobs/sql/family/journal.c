@@ -168,13 +168,6 @@ void family_frame_begin(struct family_run *r)
         .sections = json_array(), .tables = json_array(), .witnesses = json_array()};
 }
 
-void family_journal_begin(struct family_run *r)
-{
-    family_frame_begin(r);
-    r->before = family_state_json(r);
-    family_begin(&r->db);
-}
-
 static bool touches(const json_t *link, const json_t *entry)
 {
     const char *schema = dr_json_get_text(entry, "schema");
@@ -276,10 +269,10 @@ static void acknowledge(struct family_run *r)
     }
 }
 
-void family_journal_commit(struct family_run *r)
+enum dr_code family_journal_sync(void *run, struct dr_err *err)
 {
+    struct family_run *r = run;
     struct family_db *db = &r->db;
-    struct family_frame *f = &r->frame;
     family_witness_complete(r);
     if (family_ok(db)) {
         db->x.rc = dr_fault_pass("family.changed", &db->err);
@@ -287,10 +280,16 @@ void family_journal_commit(struct family_run *r)
     dr_remote_set_wait(r->writer, DR_REMOTE_BRIEFLY); /* the rows are locked */
     put_frame(r, NULL);
     dr_remote_set_wait(r->writer, DR_REMOTE_PATIENTLY);
-    if (family_ok(db)) {
-        db->x.rc = r->env->still_mine(r->env->arg, &db->err);
-    }
-    family_commit(db);
+    return family_ok(db) ? r->env->still_mine(r->env->arg, err) : db->x.rc;
+}
+
+void family_journal_transact(struct family_run *r, struct dr_sql_transaction *t)
+{
+    struct family_db *db = &r->db;
+    struct family_frame *f = &r->frame;
+    family_frame_begin(r);
+    r->before = family_state_json(r);
+    family_transact(db, t);
     if (family_ok(db)) {
         db->x.rc = dr_fault_pass("family.committed", &db->err);
     }

@@ -109,7 +109,10 @@ struct family_run {
     uint64_t frames_begun;
     struct dr_str encoded;
     /* erase */
+    const struct family_rows *roots; /* of the batch */
+    struct dr_step_report *report;
     enum family_stop stop;
+    bool has_begun;        /* its transaction */
     bool is_alone;         /* the batch has one family, so a part of it may be committed */
     bool is_hasty;         /* PostgreSQL: leaves are deleted without being counted first */
     bool has_met_obstacle; /* such as a lock or a huge family, so no later batch is hasty */
@@ -148,11 +151,10 @@ void family_journal_end(struct family_run *r, bool is_last_void, const struct fa
 void family_frame_begin(struct family_run *r);
 /* The schema of the frame. Release it with json_decref. */
 json_t *family_frame_schema(struct family_run *r);
-/* Starts a transaction and its frame. */
-void family_journal_begin(struct family_run *r);
-/* Syncs the frame with r->state, then commits the transaction. */
-void family_journal_commit(struct family_run *r);
-void family_journal_seal(struct family_run *r); /* when the step ends */
+/* Runs a transaction with a new frame. Its before_commit ends with family_journal_sync. */
+void family_journal_transact(struct family_run *r, struct dr_sql_transaction *t);
+enum dr_code family_journal_sync(void *run, struct dr_err *err); /* the frame, with r->state */
+void family_journal_seal(struct family_run *r);                  /* when the step ends */
 void family_journal_close(struct family_run *r);
 
 /* ---- witness.c ---- */

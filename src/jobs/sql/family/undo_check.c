@@ -104,7 +104,8 @@ static void warn_of_misfits(struct family_model *m, const struct family_table *t
 struct rehearsal {
     struct family_run *run;
     struct dr_warnings *warnings;
-    bool has_misfit;
+    struct family_table *root;
+    bool is_erased, has_misfit;
 };
 
 static void take_misfit(void *arg, const struct family_section *s, const struct dr_reject *reject,
@@ -123,28 +124,29 @@ static void take_misfit(void *arg, const struct family_section *s, const struct 
     }
 }
 
-/* Returns whether a row is a misfit. */
-static bool put_back(struct family_run *r, struct dr_warnings *warnings)
+static void put_back(struct rehearsal *h)
 {
-    struct rehearsal h = {.run = r, .warnings = warnings};
+    struct family_run *r = h->run;
     struct family_db *db = &r->db;
     struct family_restorer *x = &r->restorer;
     DR_AUTO(json) json_t *schema = family_frame_schema(r);
     struct family_sections all = family_sections_parse(db, schema);
     family_restorer_init(x, db, &(struct dr_restore){.mode = DR_RESTORE_WRITE});
     x->list = take_misfit;
-    x->arg = &h;
+    x->arg = h;
     family_sections_fill(db, &all, r->frame.item, r->frame.item_count);
     for (size_t i = 0; i < all.count; i++) {
         family_section_link(x, &all.at[i], json_object_get(schema, "links"));
     }
     family_restore(x, &all);
     x->arg = NULL;
-    return h.has_misfit;
 }
 
-static void erase_some(struct family_run *r, struct family_table *t)
+static enum dr_code erase_and_put_back(void *arg, struct dr_err *err)
 {
+    struct rehearsal *h = arg;
+    struct family_run *r = h->run;
+    struct family_table *t = h->root;
     struct family_db *db = &r->db;
     struct family_rows keys = {.table = t};
     r->with_archive = r->is_alone = true;
@@ -159,6 +161,11 @@ static void erase_some(struct family_run *r, struct family_table *t)
     family_set(db, db->x.syntax->use_indexes);
     family_purge_rows(r,
                       family_handles(db, t, family_by_key(db, &keys), db->x.syntax->delete_lock));
+    h->is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
+    if (h->is_erased) {
+        put_back(h);
+    }
+    return db->x.rc;
 }
 
 /* Only a row that does not come back refuses the job. The purge itself deals with locks and the
@@ -167,22 +174,12 @@ static const char *rehearse(struct family_run *r, struct family_table *t,
                             struct dr_warnings *warnings)
 {
     struct family_db *db = &r->db;
-    if (db->x.dialect == DR_SQL_SQLITE) {
-        family_begin(db);
-    } else if (family_is_connected(db)) {
-        db->x.rc = dr_sql_undo_check_begin(db->server, &db->err);
-    }
-    erase_some(r, t);
-    bool is_erased = family_ok(db) && r->stop != FAMILY_HEAVY && r->frame.item_count > 0;
-    const char *obstacle =
-        is_erased && put_back(r, warnings) ? "some of the first rows are misfits" : NULL;
-    if (db->x.dialect == DR_SQL_SQLITE) {
-        family_rollback(db);
-    } else {
-        dr_sql_undo_check_end(db->server);
-    }
-    if (is_erased && (family_ok(db) || db->x.rc == DR_REFUSED)) {
-        return obstacle;
+    struct rehearsal h = {.run = r, .warnings = warnings, .root = t};
+    struct dr_sql_transaction trial = {
+        .is_rehearsal = true, .change = erase_and_put_back, .arg = &h};
+    family_transact(db, &trial);
+    if (h.is_erased && (family_ok(db) || db->x.rc == DR_REFUSED)) {
+        return h.has_misfit ? "some of the first rows are misfits" : NULL;
     }
     const char *why = family_ok(db) ? "the first rows are too large or too many"
                                     : dr_sql_format(&db->x, "%s", db->err.msg);
