@@ -123,7 +123,7 @@ def measure(kind: str, folder: str, args: argparse.Namespace) -> None:
     try:
         for (title, where, width), rows, rounds in trials:
             found = list(zip(*(contest(db, args.drover, folder, rows, where, width) for _ in range(rounds))))
-            script, update, rollback = map(statistics.median, found[:3])
+            script, update, rollback = (float(statistics.median(seconds)) for seconds in found[:3])
             print(f"{title:17} {rows:12} {script:10.3f} {update:10.3f} {script / update:10.2f} {max(found[3]):4}"
                   f" {rollback:12.3f} {script / rollback:10.2f} {max(found[4]):4}", flush=True)
     finally:
