@@ -44,7 +44,7 @@ function previewView({items, not_restored: lines}) {
 }
 
 const examplesView = rows => table(['Row', 'Column', 'Before', 'After'], rows.slice(0, EXAMPLES_SHOWN).flatMap(({key, before, after}) =>
-  Object.keys(after).map(name => [key, name, ...[before, after].map(row => h('code', String(row[name] ?? 'NULL')))])));
+  Object.keys(after).map(name => [key, name, ...[before, after].map(row => h('code', JSON.stringify(row[name])))])));
 
 export function planView(plan) {
   if (!plan) return h('p.muted', 'This operation was stored without a summary of its plan.');

@@ -35,10 +35,6 @@ def equals_plain_update(site, assignments, where="id > 1"):
     assert before != site.rows("t") == site.rows("twin"), assignments
 
 
-def codes(plan):
-    return {warning["code"] for warning in plan["warnings"]}
-
-
 @case(*USUAL, long=ALL)
 def assignments_equal_the_plain_update(site):
     fill(site, "t", "twin", "other")
@@ -72,6 +68,14 @@ def the_clock_is_read_once(site):
     site.fill("t", f"id int PRIMARY KEY, a {kind}, b {kind} DEFAULT {now}", "n, NULL, NULL", 12)
     update(site, f"a = {now}, b = DEFAULT", "--allow-all", where=None)
     assert len(site.rows("t", "a = b")) == 12 and len(set(site.rows("t", columns="a"))) == 1
+
+
+@case(*USUAL, long=ALL)
+def a_soft_delete_needs_no_consent(site):
+    site.fill("t", "id int PRIMARY KEY, seen date, deleted_at timestamp NULL", "n, current_date, NULL", 100)
+    site.sql("UPDATE t SET seen = '2020-01-01' WHERE id < 6;")
+    update(site, "deleted_at = now()", "--older-than", "2y", "--field", "seen", where="deleted_at IS NULL")
+    assert site.rows("t", "deleted_at > '2024-01-01'") == site.rows("t", "id < 6")
 
 
 @case(*USUAL, long=ALL)
