@@ -39,6 +39,7 @@ SLICES = {
     "family": ("long e2e/(erasure/|sql/test_sql_family)", "long forms: purges with children, and erasures"),
     "undo": ("long e2e/undo/", "long forms: rollbacks and restores"),
     "sql-moves": ("long " + suites("sql_(history|partitions|lost|mask)"), "long forms: moves, partitions and masks"),
+    "sql-updates": ("long " + suites("sql_update"), "long forms: updates, and their twins"),
     "sql-batches": ("long " + suites("sql_(random|overlapping|rows_read)"),
                     "long forms: random indexes, overlapping batches, rows read"),
     "sql": ("long e2e/sql/", "long forms: the other SQL purges"),

@@ -38,7 +38,7 @@ enum { FORM_WORDS_MAX = 32 };
     {"dest", "URL", "a new address or password for the history table", .type = DR_OPT_TEXT,        \
      .is_url = true},                                                                              \
     {"keep-dest", NULL, "leave the history table as it is", .type = DR_OPT_FLAG},                  \
-    {"undo-later", NULL, "also put back what later operations have deleted or masked", \
+    {"undo-later", NULL, "also put back what later operations have deleted or changed", \
      .type = DR_OPT_FLAG}, \
     {"to", "STEP", "undo only the steps after this one", .type = DR_OPT_U64, \
      .shown_as = "to-step"}, \
@@ -265,6 +265,7 @@ static const struct dr_option import_options[] = {
 static const struct dr_option show_options[] = {
     DR_OPTIONS_LOOK,
     {"limit", "N", "at most N rows (default 20, 0 for all)", .type = DR_OPT_U64},
+    {"after", "POSITION", "begin at a batch that a message names", .type = DR_OPT_TEXT},
     {0},
 };
 static const struct dr_option find_options[] = {

@@ -246,6 +246,7 @@ static enum dr_code show_pages(struct showing *s, struct dr_look look, struct dr
 static enum dr_code show_rows(struct showing *s, struct dr_err *err)
 {
     struct dr_look look = s->source->look;
+    look.after = dr_args_text(s->c->args, "after", NULL);
     if (look.table != NULL || look.filter != NULL || look.key_count > 0) {
         return show_pages(s, look, err);
     }
@@ -312,9 +313,9 @@ static void add_hit(const json_t *hit, struct dr_str *out)
     dr_str_add(out, json_is_string(json_object_get(hit, "key")) ? " " : "");
     dr_cli_add_visible(json_object_get(hit, "key"), out);
     const char *kind = dr_json_get_text(hit, "kind");
-    const bool is_mask = kind != NULL && strcmp(dr_kinds_words(kind)->verb, "mask") == 0;
+    const char *done = kind != NULL ? dr_kinds_words(kind)->done : "";
     dr_str_addf(out, ": %s%s ", dr_json_get_flag(hit, "uncertain") ? "probably " : "",
-                is_mask ? "masked" : "deleted");
+                strcmp(done, "masked") == 0 || strcmp(done, "updated") == 0 ? done : "deleted");
     if (json_is_string(deleted_at) || json_is_string(ended_at)) {
         dr_str_add(out, json_is_string(deleted_at) ? "at " : "before ");
         dr_cli_add_visible(json_is_string(deleted_at) ? deleted_at : ended_at, out);

@@ -136,9 +136,11 @@ static const char *schema_of(const struct dr_archived_table *table, const struct
     return is_needed ? schema : NULL;
 }
 
-static const char *name_of(const struct dr_archived_table *table)
+/* An update's rows are not rows of its table, so they get a table of their own. dr_free it. */
+static char *name_of(const struct dr_archived_table *table)
 {
-    return find_dialect(table)->naming == AS_SHOWN ? table->shown : table->shape.table;
+    return dr_asprintf("%s%s", table->is_update ? "updated_" : "",
+                       find_dialect(table)->naming == AS_SHOWN ? table->shown : table->shape.table);
 }
 
 /* ---- before the rows ---- */
@@ -147,12 +149,13 @@ static const char *name_of(const struct dr_archived_table *table)
 static enum dr_code add_create(const struct dr_archived_table *table, const char *schema,
                                struct dr_str *out, struct dr_err *err)
 {
+    DR_AUTO(free) char *name = name_of(table);
     struct dr_sql_shape shape = table->shape;
     struct dr_sql_create create = {.shape = &shape,
                                    .from_engine = table->engine,
                                    .to_engine = table->engine,
                                    .schema = schema,
-                                   .table = name_of(table),
+                                   .table = name,
                                    .has_key = true};
     shape.column = dr_memdup(shape.column, shape.column_count * sizeof *shape.column);
     for (uint32_t i = 0; i < shape.column_count; i++) {
@@ -179,8 +182,7 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
         return DR_OK;
     }
     dr_str_add(out, dialect->settings);
-    enum dr_code rc = DR_OK;
-    for (uint32_t i = 0; rc == DR_OK && i < count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         const char *schema = schema_of(table[i], rows);
         if (schema != NULL && strcmp(schema, created) != 0) {
             dr_str_add(out, "CREATE SCHEMA IF NOT EXISTS ");
@@ -188,10 +190,10 @@ static enum dr_code head(const struct dr_archived_table *const *table, uint32_t 
             dr_str_add(out, ";\n");
             created = schema;
         }
-        rc = add_create(table[i], schema, out, err);
+        DR_TRY(add_create(table[i], schema, out, err));
     }
     dr_str_add(out, dialect->transaction);
-    return rc;
+    return DR_OK;
 }
 
 /* ---- the rows ---- */
@@ -221,7 +223,8 @@ static enum dr_code begin(const struct dr_archived_table *table, struct dr_rows 
         dr_sql_quote_name(&s->name, table->shape.schema);
         dr_str_addc(&s->name, '.');
     }
-    dr_sql_quote_name(&s->name, name_of(table));
+    DR_AUTO(free) char *name = name_of(table);
+    dr_sql_quote_name(&s->name, name);
     for (uint32_t i = 0; i < table->shape.column_count; i++) {
         const struct dr_sql_column *column = &table->shape.column[i];
         const struct dr_value empty = {.type = DR_V_TEXT};

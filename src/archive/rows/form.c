@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/words.h"
 
 enum { VALUES_HEAD_BYTES = 5 };
 
@@ -87,6 +88,9 @@ static enum dr_code add_sql_run(struct rows_contents *c, uint64_t entry, uint64_
 {
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
     *form = (struct rows_form){.archived = {.engine = dr_json_get_string(c->schema, "engine")}};
+    void *rule = json_object_iter(json_object_get(c->schema, "mask"));
+    form->archived.is_update =
+        dr_is_same_text(json_string_value(json_object_iter_value(rule)), "computed");
     c->run[c->run_count++] = (struct rows_run){form, count};
     DR_TRY(dr_sql_shape_parse(json_array_get(json_object_get(c->schema, "tables"), entry), c->arena,
                               &form->archived.shape, err));

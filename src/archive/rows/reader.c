@@ -362,7 +362,7 @@ static enum dr_code take_item(struct dr_rows *r, struct dr_err *err)
     w->row.table = &form->table->shown;
     w->row.item = &c->item[w->item];
     w->row.position.item = w->item++;
-    w->row.position.part = 0;
+    w->row.position.part = form->decoder == NULL; /* rows count from 1; 0 is before the item */
     const enum rows_fate fate = rows_fate_of(r, c, w->row.item);
     const bool needs_key = form->match->needs_key;
     w->key = needs_key && rows_item_key(form, w->row.item, &w->scratch)

@@ -145,7 +145,7 @@ void dr_rollback_print_later(const json_t *causes, int64_t op_id, struct dr_str 
     if (items > 0) {
         dr_str_addf(out,
                     "%s item%s left alone, because a later operation has or may have deleted "
-                    "or masked them; to put them back too: drover rollback %lld --undo-later\n",
+                    "or changed them; to put them back too: drover rollback %lld --undo-later\n",
                     dr_human_count((uint64_t)items, count, sizeof count),
                     items == 1 ? " was" : "s were", (long long)op_id);
     }

@@ -85,15 +85,11 @@ void dr_later_destroy(struct dr_later *later)
 
 /* ---- the same store ---- */
 
-static bool is_catalog(const char *url)
-{
-    return dr_starts_with(url, "catalog:");
-}
-
 /* A sharded table is reached through the catalog or through a front, under any schema. */
 static bool is_sharded(const struct look *k)
 {
-    return is_catalog(k->lease->store_url) || is_catalog(k->other.store_url);
+    return dr_starts_with(k->lease->store_url, "catalog:") ||
+           dr_starts_with(k->other.store_url, "catalog:");
 }
 
 /* Some ids end with a restart, so this asks both stores today. The tables of a MySQL server are the
@@ -473,7 +469,7 @@ static enum dr_code read_op(struct look *k, const struct dr_archived_table *own,
     if (k->other.count[DR_S_LEASED] == 0) {
         DR_TRY(read_archive(k, own, t, &is_whole, err));
     }
-    if (!is_whole && k->other.parent_id == 0) {
+    if (!is_whole && !dr_uid_is_private(k->other.uid)) {
         DR_TRY(is_in_plan(k, own, is_unknown_out, err));
     }
     if (*is_unknown_out && !is_sharded(k)) {
@@ -563,7 +559,7 @@ static void set_unknown_reject(const struct look *k, int64_t unknown_op)
 {
     struct dr_later *later = k->later;
     (void)snprintf(later->unknown_reason, REASON_BYTES,
-                   "operation %" PRId64 " may have deleted or masked it since; drover rollback "
+                   "operation %" PRId64 " may have deleted or changed it since; drover rollback "
                    "%" PRId64 " --undo-later puts it back",
                    unknown_op, k->lease->op_id);
     later->unknown_reject = (struct dr_reject){
@@ -670,7 +666,7 @@ static enum dr_code begin_look(struct look *k, struct dr_err *err)
         undo->later = dr_calloc(1, sizeof *undo->later);
         *undo->later = (struct dr_later){.round = round, .is_same_store = json_object()};
         (void)snprintf(undo->later->known_reason, REASON_BYTES,
-                       "a later operation has deleted or masked it; drover rollback %" PRId64
+                       "a later operation has deleted or changed it; drover rollback %" PRId64
                        " --undo-later puts it back",
                        l->op_id);
         undo->later->known_reject =

@@ -46,6 +46,8 @@ struct restore_selection { /* zeroed it is empty */
 
 /* ---- select.c ---- */
 
+/* The first chosen row of an update, as a plan's "examples"; or NULL. Call it last: it sifts. */
+json_t *restore_show_change(const struct dr_request *r, struct restore_selection *s);
 DR_MUST enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err);
 /* Reads the source. DR_REFUSED if it has no archive. Release *s in any case. */
 DR_MUST enum dr_code restore_open(struct dr_queue *q, const struct dr_request *r,

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "archive/rows/cell.h"
 #include "base/array.h"
 #include "data/document.h"
 #include "engine/custody/inventory.h"
@@ -299,6 +300,30 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
         s->table = dr_rows_table_at(s->rows, 0);
     }
     return keep_wanted_steps(s, err);
+}
+
+json_t *restore_show_change(const struct dr_request *r, struct restore_selection *s)
+{
+    const struct restore_job *job = r->details;
+    const struct dr_archived_row *row = NULL;
+    DR_AUTO(str) struct dr_str key = {0};
+    struct dr_err ignored = {0};
+    if (s->table == NULL || !s->table->is_update || s->choice.aim.is_copy ||
+        dr_erasure_sift(job->context->queue, &s->source, s->rows, &ignored) != DR_OK ||
+        start_query(r, s, &ignored) != DR_OK || dr_rows_next(s->rows, &row, &ignored) != DR_OK ||
+        row == NULL) {
+        return NULL;
+    }
+    DR_AUTO(json) json_t *all = dr_cell_row_json(row);
+    json_t *written = json_object(), *old = json_object();
+    for (uint32_t i = 0; i < s->table->shape.column_count; i++) {
+        const char *name = s->table->shape.column[i].name;
+        json_t *value = json_object_get(all, dr_arena_printf(s->arena, "%s_after", name));
+        (void)json_object_set(written, name, value); /* NULL sets nothing */
+        (void)json_object_set(old, name, value != NULL ? json_object_get(all, name) : NULL);
+    }
+    dr_rows_add_key(row, &key);
+    return json_pack("[{s:s, s:o, s:o}]", "key", key.data, "before", written, "after", old);
 }
 
 static enum dr_code sample_rows(const struct dr_request *r, struct restore_selection *s,

@@ -3,7 +3,7 @@
  * `database` is the plan's target, and its `extra` is
  *
  *     {"tables": [{"table", "rows", "to"}], "creations": [{"table", "node", "command"}],
- *      "nodes": {NODE: ITEMS}, "aim": {...}, "source": TEXT, "erased": ITEMS }
+ *      "nodes": {NODE: ITEMS}, "aim": {...}, "source": TEXT, "erased": ITEMS, "examples": [...]}
  *
  * Runs on the planning thread. */
 #include "jobs/archive_restore/restore_private.h"
@@ -30,11 +30,7 @@ static enum dr_code select_items(struct surveyor *v, struct dr_err *err)
 {
     struct dr_queue *q = v->job->context->queue;
     DR_TRY(restore_open(q, v->request, &v->selection, err));
-    return restore_select(q, v->request, &v->selection, err);
-}
-
-static enum dr_code aim(struct surveyor *v, struct dr_err *err)
-{
+    DR_TRY(restore_select(q, v->request, &v->selection, err));
     return restore_aim(v->request, v->target.store, &v->selection, &v->target, err);
 }
 
@@ -135,11 +131,10 @@ static enum dr_code find_dropped(struct surveyor *v, struct dr_err *err)
     if (found == NULL) {
         return dr_fail_text(err);
     }
-    if (json_array_size(differences) != 0) {
-        DR_TRY(restore_list_dropped(v->job->context->queue, &v->selection, differences,
-                                    v->creations, err));
-    }
-    return DR_OK;
+    return json_array_size(differences) == 0
+               ? DR_OK
+               : restore_list_dropped(v->job->context->queue, &v->selection, differences,
+                                      v->creations, err);
 }
 
 static enum dr_code check_limit(struct surveyor *v, struct dr_err *err)
@@ -205,8 +200,7 @@ static void add_warnings(const struct surveyor *v)
     }
 }
 
-static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out,
-                                struct dr_err *err)
+static enum dr_code make_survey(struct surveyor *v, struct dr_survey **out, struct dr_err *err)
 {
     const struct restore_selection *s = &v->selection;
     const struct dr_aim *to = &s->choice.aim;
@@ -221,6 +215,7 @@ static enum dr_code make_survey(const struct surveyor *v, struct dr_survey **out
                   json_sprintf("%s of %s", s->source.kind, s->source.target), "erased",
                   (json_int_t)s->source.items_done);
     add_warnings(v);
+    (void)json_object_set_new(extra, "examples", restore_show_change(v->request, &v->selection));
     DR_AUTO(free) char *text = extra == NULL ? NULL : dr_json_text_in_order(extra);
     if (text == NULL) {
         return dr_fail_text(err);
@@ -236,7 +231,7 @@ enum dr_code restore_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err)
 {
     static enum dr_code (*const stages[])(struct surveyor *, struct dr_err *) = {
-        select_items, aim, compare, list_tables, find_dropped, check_limit, foresee};
+        select_items, compare, list_tables, find_dropped, check_limit, foresee};
     struct surveyor v = {.request = r,
                          .job = r->details,
                          .target = {.store = store, .warnings = r->warnings},

@@ -406,6 +406,7 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
     s->archives = a;
     a->databases = json_object();
     s->rc = q != NULL ? dr_recall_create_undoable(q, &a->undoable, &s->err) : DR_OK;
+    s->rc = subject_ok(s) && q != NULL ? dr_erasure_list_updated(q, &s->updated, &s->err) : s->rc;
     if (subject_ok(s)) {
         subject_search_run(s);
         follow_absent(s, q);
@@ -427,5 +428,6 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     json_decref(a->unowned);
     json_decref(a->former);
     json_decref(a->recalled);
+    dr_str_fini(&s->updated);
     json_decref(a->databases);
 }

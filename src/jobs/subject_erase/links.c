@@ -241,15 +241,18 @@ static void choose_read(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         site->is_related = site->has_links;
-        for (size_t k = 0; k < s->link_count; k++) {
-            site->is_related = site->is_related || s->link[k]->table == site->table;
-        }
         site->is_read = site->table != NULL &&
                         (!s->is_erasing || s->has_holds || site->root == site ||
                          site->has_own_job || site->action != DR_SUBJECT_DELETE ||
                          json_object_size(site->wanted) > 0 || has_several_owners(s, site->table));
         for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
+        }
+        for (size_t k = 0; k < s->link_count; k++) {
+            site->is_related = site->is_related || s->link[k]->table == site->table;
+            /* An update archives only the references that are declared. */
+            site->is_read |= s->link[k]->child == site && !s->link[k]->is_declared &&
+                             strcasestr(dr_str_text(&s->updated), s->link[k]->table->listed_name);
         }
     }
     for (bool has_changed = true; has_changed;) {

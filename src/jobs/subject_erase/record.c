@@ -363,6 +363,23 @@ static void add_creations(struct recorder *r, const struct subject_site *site)
     }
 }
 
+static void add_row_keys(struct recorder *r, const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    const bool is_needed = t != NULL && !site->is_mention &&
+                           strcasestr(dr_str_text(&r->search->updated), t->listed_name) != NULL;
+    for (size_t i = 0; is_needed && i < json_array_size(site->rows); i++) {
+        dr_str_add(&r->text, site->name);
+        for (uint32_t k = 0; k < t->key.count; k++) {
+            const char *name = t->column[t->key.at[k]].name;
+            dr_str_addf(&r->text, "\n%s", dr_json_get_string(json_array_get(site->rows, i), name));
+        }
+        subject_put(r->search, set_of(r, r->identifiers, DR_ERASURE_ROWS), r->text.data,
+                    json_true());
+        dr_str_clear(&r->text);
+    }
+}
+
 /* An archived row of the table of addresses gives the person's further ones, by a second place. */
 static void add_further(struct recorder *r, const struct subject_site *site, json_t *place)
 {
@@ -541,6 +558,7 @@ json_t *subject_record(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         subject_push(s, r.gives, json_object());
         subject_push(s, r.shares, json_object());
+        add_row_keys(&r, s->site[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (uint32_t k = 0; k < s->site[i]->place->lookup_count; k++) {

@@ -152,6 +152,7 @@ struct subject_search {
     json_t *refused; /* positions from 1 of those whose identifiers lead to two people */
     struct dr_warnings *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
+    struct dr_str updated;                  /* see dr_erasure_list_updated */
     json_t *left_copies; /* rows of the certificate's "still_found"; see points.c */
     json_t *unsearched;  /* rows of the certificate's "not_searched" */
 

@@ -69,6 +69,10 @@ struct dr_str;
  * is not one. Pure. */
 bool dr_erasure_add_creation(const char *key, const char *time, struct dr_str *out);
 
+#define DR_ERASURE_ROWS ".rows" /* an identifier: a place's name and a key's parts, a line each */
+/* Appends the names of the tables that need it, because an update has an archive of them. */
+DR_MUST enum dr_code dr_erasure_list_updated(struct dr_queue *q, struct dr_str *out,
+                                             struct dr_err *err);
 /* Adds to the records what only archives know of their people. Call it before an archive goes. It
  * reads every archive that can have such identifiers, once for each erasure. */
 DR_MUST enum dr_code dr_erasure_trace(struct dr_queue *q, struct dr_err *err);

@@ -41,6 +41,8 @@ DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct era
 /* Whether the item is a later state of one that has. */
 bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
                             const json_t *place);
+/* Appends the item's value of DR_ERASURE_ROWS. False if it has none at that place. */
+bool erasure_item_name_row(struct erasure_item *item, const json_t *place, struct dr_str *out);
 /* Whether the item is another state of an erased person's own item. */
 DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
                                              const struct erasure_marks *m, bool *has_out,

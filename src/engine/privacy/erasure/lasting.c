@@ -144,12 +144,34 @@ static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *i
     return DR_OK;
 }
 
+bool erasure_item_name_row(struct erasure_item *item, const json_t *place, struct dr_str *out)
+{
+    const struct dr_sql_shape *shape = &item->row->table->shape;
+    bool has_key = shape->key.count > 0 && erasure_place_has_table(place, item->row->table) &&
+                   !erasure_place_does(place, "keep") && !erasure_place_does(place, "clear");
+    dr_str_add(out, dr_json_get_string(place, "name"));
+    for (uint32_t i = 0; has_key && i < shape->key.count; i++) {
+        dr_str_addc(out, '\n');
+        has_key = erasure_item_values(item, shape->column[shape->key.at[i]].name, take_text, out);
+    }
+    return has_key;
+}
+
+/* After the person's row was last archived, its key may have been somebody else's. */
+static bool has_row(const struct erasure_marks *m, const struct dr_str *name, dr_wall_ms at)
+{
+    char hash[DR_KEYED_HASH_BYTES];
+    (void)erasure_hash(m->stored.key, name->data, name->len, hash);
+    const dr_wall_ms seen = erasure_sets_time(m->seen, DR_ERASURE_ROWS, hash);
+    return erasure_sets_time(m->sets, DR_ERASURE_ROWS, hash) >= at && (seen == 0 || seen >= at);
+}
+
 enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
                                      const struct erasure_marks *m, bool *has_out,
                                      struct dr_err *err)
 {
     *has_out = false;
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
+    for (size_t i = 0; !*has_out && i < json_array_size(m->nearby); i++) {
         const json_t *place = json_array_get(m->nearby, i);
         if (!erasure_place_does(place, "keep") && erasure_item_has_key(item, m, place)) {
             *has_out = erasure_item_continues(item, m, place);
@@ -157,6 +179,9 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
                        ? DR_OK
                        : ask_lasted(r, item, m, place, has_out, err);
         }
+        DR_AUTO(str) struct dr_str name = {0};
+        *has_out = item->row->table->is_update && erasure_item_name_row(item, place, &name) &&
+                   has_row(m, &name, item->at);
     }
     return DR_OK;
 }

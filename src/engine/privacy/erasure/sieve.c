@@ -230,7 +230,7 @@ static void clear_mention(struct sieve *s, struct erasure_item *item, const json
     json_t *clears = json_object_get(place, "clears");
     const char *path = NULL;
     json_t *ignored = NULL;
-    (void)snprintf(name, sizeof name, "%p", (const void *)place);
+    (void)snprintf(name, sizeof name, "%p %d", (const void *)place, item->is_after);
     DR_AUTO(json) json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
     if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
         (void)json_object_set_new(s->mentions, name,
@@ -346,14 +346,12 @@ static bool join_file(struct sieve *s, const struct dr_archived_row *row, enum e
                                                          &key);
     s->files = s->files != NULL ? s->files : json_object();
     const json_t *known = json_object_getn(s->files, dr_str_text(&key), key.len);
-    bool is_whole = true;
     if (is_chunk && (known != NULL ? json_is_true(known) : s->has_damage)) {
         *owner = ERASURE_THEIRS;
-    } else if (is_whole && !is_chunk && !json_is_true(known)) {
-        is_whole = json_object_setn_nocheck(s->files, key.data, key.len,
-                                            json_boolean(*owner == ERASURE_THEIRS)) == 0;
     }
-    return is_whole;
+    return is_chunk || json_is_true(known) ||
+           json_object_setn_nocheck(s->files, key.data, key.len,
+                                    json_boolean(*owner == ERASURE_THEIRS)) == 0;
 }
 
 /* Mentions are cleared afterwards, because a row may be the person's by the same column. */
@@ -362,14 +360,18 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
 {
     struct erasure_item item = {
         .row = row, .fit = s->fit, .at = row->archived_at != 0 ? row->archived_at : s->origin.at};
+    struct erasure_item after = item;
+    after.is_after = row->table->is_update;
     enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
     for (const struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
             const json_t *place = json_array_get(m->nearby, i);
             if (!erasure_place_does(place, "keep") && !erasure_place_does(place, "clear")) {
-                const enum erasure_owner owner = erasure_item_owner(&item, s->list, m, place);
+                enum erasure_owner owner = erasure_item_owner(&item, s->list, m, place);
                 *out = owner > *out ? owner : *out;
+                owner = after.is_after ? erasure_item_owner(&after, s->list, m, place) : owner;
+                *out = owner == ERASURE_THEIRS ? owner : *out;
             }
         }
         if (*out != ERASURE_THEIRS) {
@@ -382,6 +384,10 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     if (*out != ERASURE_THEIRS && clear_mentions(s, &item) && *out == ERASURE_OTHER) {
         list_row(&s->mentioning, row);
     }
+    if (after.is_after) {
+        (void)clear_mentions(s, &after);
+    }
+    item.has_failed |= erasure_item_fini(&after, NULL) != DR_OK;
     const enum dr_code ended = erasure_item_fini(&item, rc == DR_OK ? err : NULL);
     return rc != DR_OK ? rc : ended;
 }
@@ -429,11 +435,9 @@ static struct erasure_origin origin_in_manifest(const json_t *facts)
 enum dr_code dr_erasure_sift(struct dr_queue *q, const struct dr_op *op, struct dr_rows *rows,
                              struct dr_err *err)
 {
-    struct sieve wanted = {.queue = q, .op = op};
+    struct sieve wanted = {.queue = q, .op = op, .origin.at = op != NULL ? op->created_at : 0};
     struct sieve *s = NULL;
-    if (op != NULL) {
-        wanted.origin.at = op->created_at;
-    } else {
+    if (op == NULL) {
         wanted.origin = origin_in_manifest(dr_rows_manifest(rows));
     }
     DR_TRY(dr_erasure_check_none_lost(q, err));

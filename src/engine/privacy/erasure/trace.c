@@ -4,6 +4,7 @@
  * added to the record, until a pass finds no more. Any thread. */
 #include <string.h>
 
+#include "archive/keys/keys.h"
 #include "base/hash.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -23,6 +24,7 @@ struct tracing {
     json_t *plain; /* for dr_erasure_recollect: {IDENTIFIER: [VALUE]} of what is added */
     struct dr_recollection noticed; /* with an unread archive, it is tried again the next time */
     bool is_live;                   /* the table's rows were only masked, or have come back */
+    const char *updated;            /* during follow_own: see dr_erasure_list_updated */
     enum pass pass;
     bool has_added;
 };
@@ -62,6 +64,18 @@ enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, s
 {
     *at_out = 0;
     return dr_each_op(q, note_archive, at_out, err);
+}
+
+static enum dr_code note_update(void *names, const struct dr_op *op, struct dr_err *err)
+{
+    const bool is_update = strcmp(op->kind, "sql.update") == 0 && !op->is_archive_expired;
+    dr_str_add(names, is_update && !strstr(dr_str_text(names), op->target) ? op->target : "");
+    return DR_OK;
+}
+
+enum dr_code dr_erasure_list_updated(struct dr_queue *q, struct dr_str *out, struct dr_err *err)
+{
+    return dr_each_op(q, note_update, out, err);
 }
 
 struct gift {
@@ -186,7 +200,7 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
 {
     json_t *gives = json_object_get(place, "gives");
     const char *key = dr_json_get_text(place, "key");
-    const bool is_erased = op->parent_id != 0 && op->status != DR_O_ROLLED_BACK;
+    const bool is_erased = dr_uid_is_private(op->uid) && op->status != DR_O_ROLLED_BACK;
     struct gift g = {.marks = m,
                      .plain = t->plain,
                      .rivals = t->noticed.rivals,
@@ -221,6 +235,12 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
 static bool has_gifts(const json_t *place)
 {
     return json_object_size(json_object_get(place, "gives")) > 0;
+}
+
+static bool gives_rows(const struct tracing *t, const json_t *place)
+{
+    const char *dot = strrchr(dr_json_get_string(place, "table"), '.');
+    return t->pass == PASS_OWN && dot != NULL && strcasestr(t->updated, dot + 1) != NULL;
 }
 
 static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
@@ -295,6 +315,12 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
         if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
             note_rivals(t, m, item);
         }
+        DR_AUTO(str) struct dr_str key = {0};
+        if (gives_rows(t, place) && is_theirs(op, m, item, place) &&
+            erasure_item_name_row(item, place, &key)) {
+            add_value(&(struct gift){.marks = m, .at = item->at}, DR_ERASURE_ROWS, key.data,
+                      key.len);
+        }
         if (has_gifts(place) && erasure_place_has_table(place, item->row->table) &&
             (is_stranger || (t->pass == PASS_OWN && is_theirs(op, m, item, place)))) {
             DR_TRY(erasure_returns_read(r, err));
@@ -323,7 +349,7 @@ static bool has_place(const struct tracing *t, const struct dr_archived_table *t
 
 static bool gives_identifiers(const struct tracing *t, const json_t *place)
 {
-    return has_gifts(place) || may_have_rivals(t, place);
+    return has_gifts(place) || gives_rows(t, place) || may_have_rivals(t, place);
 }
 
 static bool is_dated(const struct tracing *t, const json_t *place)
@@ -403,7 +429,7 @@ static enum dr_code follow_op(void *arg, const struct dr_op *op, struct dr_err *
 
 static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *err)
 {
-    bool is_needed = false;
+    bool is_needed = pass == PASS_OWN && t->updated[0] != '\0';
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
         for (size_t i = 0; i < json_array_size(m->places); i++) {
             is_needed |= has_gifts(json_array_get(m->places, i));
@@ -416,6 +442,9 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
 
 static enum dr_code follow_own(struct tracing *t, struct dr_err *err)
 {
+    DR_AUTO(str) struct dr_str updated = {0};
+    DR_TRY(t->list != NULL ? dr_erasure_list_updated(t->queue, &updated, err) : DR_OK);
+    t->updated = t->plain == NULL ? dr_str_text(&updated) : "";
     do {
         DR_TRY(run_pass(t, PASS_OWN, err));
     } while (t->has_added);
@@ -472,12 +501,11 @@ enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
                                   struct dr_recollection *r, json_t **out, struct dr_err *err)
 {
     struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
-    enum dr_code rc = *out == NULL ? dr_fail_text(err) : erasure_marks_draft(erasure, &t.list, err);
-    if (rc == DR_OK) {
-        rc = follow_all(&t, err);
-    }
+    DR_AUTO(marks) struct erasure_marks *marks = NULL;
+    DR_TRY(erasure_marks_draft(erasure, &marks, err));
+    t.list = marks;
+    const enum dr_code rc = follow_all(&t, err);
     *r = t.noticed;
-    erasure_marks_destroy(t.list);
     return rc;
 }
 

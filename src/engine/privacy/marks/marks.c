@@ -327,7 +327,8 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
     }
     same->until = m->until > same->until ? m->until : same->until;
     return erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared) &&
-                   erasure_sets_merge(same->bound, m->bound)
+                   erasure_sets_merge(same->bound, m->bound) &&
+                   erasure_sets_merge(same->seen, m->seen)
                ? DR_OK
                : dr_fail_text(err);
 }

@@ -94,6 +94,7 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     const struct dr_archived_row *row;
     dr_wall_ms at;         /* only erasures that were done after this count */
     const json_t *fit;     /* the options of an undo, or NULL */
+    bool is_after;         /* an update's row is read with its new values */
     json_t *fitting;       /* after a fit: {IDENTIFIER: VALUE} */
     const json_t *columns; /* of the place that was tried last */
     json_t *document;

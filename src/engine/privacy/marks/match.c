@@ -142,6 +142,11 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
             *column_out = i;
         }
     }
+    if (item->is_after && found != NULL) {
+        DR_AUTO(free) char *after = dr_asprintf("%s_after", shape->column[*column_out].name);
+        (void)erasure_item_column(&(struct erasure_item){.row = row}, after, column_out);
+        found = &row->value[*column_out];
+    }
     return found == NULL || found->type == DR_V_NULL ? NULL : found;
 }
 

@@ -11,7 +11,7 @@
 struct redrive_work {
     int64_t op_id, step_id;
     const char *by, *outcome;
-    uint64_t count, frame;
+    uint64_t count;
 };
 
 static enum dr_code redrive(struct dr_queue *q, struct redrive_work *w, struct dr_err *err)
@@ -60,25 +60,17 @@ static enum dr_code redrive_child(struct dr_queue *q, const struct dr_op *child,
                                                                           : DR_OK;
 }
 
-static enum dr_code run_ask(struct dr_queue *q, struct queue_job *job, struct dr_err *err)
-{
-    static const char sql[] = "INSERT INTO audit(op_id, at, by, what, event, step_id, items) VALUES"
-                              "(?,?,?,'the outcome of a batch is unknown','outcome_asked',?,?)";
-    const struct redrive_work *w = job->arg;
-    return dr_q_run(&q->w, err, sql, "iisii", w->op_id, dr_queue_now(q), DR_BY_GUARD, w->step_id,
-                    (int64_t)w->frame);
-}
-
 enum dr_code dr_queue_ask_outcome(struct dr_queue *q, const struct dr_lease *l, uint64_t frame,
                                   enum dr_commit *out, struct dr_err *err)
 {
     static const char sql[] = "SELECT CASE mark WHEN 'committed' THEN 1 ELSE 0 END FROM audit WHERE"
                               " op_id=? AND event='outcome_given' AND step_id=? AND items=?";
-    struct redrive_work w = {.op_id = l->op_id, .step_id = l->step_id, .frame = frame};
+    const struct dr_audit_event asked = {.step_id = l->step_id, .items = frame, .mark = "asked"};
+    const char *what = "the outcome of a batch is unknown";
     int64_t answer = 0;
-    DR_TRY(dr_q_int(&q->r, &answer, -1, err, sql, "iii", w.op_id, w.step_id, (int64_t)frame));
+    DR_TRY(dr_q_int(&q->r, &answer, -1, err, sql, "iii", l->op_id, l->step_id, (int64_t)frame));
     *out = answer < 0 ? DR_COMMIT_UNKNOWN : answer > 0 ? DR_COMMIT_DONE : DR_COMMIT_NOT_DONE;
-    return answer < 0 ? dr_q_commit(q, run_ask, &w, err) : DR_OK;
+    return answer < 0 ? dr_queue_audit_event(q, l->op_id, DR_BY_GUARD, what, &asked, err) : DR_OK;
 }
 
 /* A question is open until its step is retried or asks again. */
@@ -90,9 +82,9 @@ static enum dr_code give_outcome(struct dr_queue *q, const struct redrive_work *
         " SELECT o.id, ?3, ?4, 'the outcome of the batch is given as ' || ?5, 'outcome_given',"
         " s.id, a.items, ?5 FROM operations o JOIN audit a ON a.op_id=o.id JOIN steps s ON"
         " s.id=a.step_id WHERE ?1 IN (o.id, o.parent_id) AND ?2 IN (0, s.id, o.parent_step) AND"
-        " a.event='outcome_asked' AND s.status IN (?6, ?7) AND NOT EXISTS(SELECT 1 FROM audit b"
+        " a.mark='asked' AND s.status IN (?6, ?7) AND NOT EXISTS(SELECT 1 FROM audit b"
         " WHERE b.op_id=o.id AND b.id>a.id AND b.step_id IN (0, s.id) AND"
-        " b.event IN (a.event, 'retried'))";
+        " (b.mark=a.mark OR b.event='retried'))";
     uint64_t count = 0;
     if (strcmp(w->outcome, "committed") != 0 && strcmp(w->outcome, "not-committed") != 0) {
         return dr_fail(err, DR_INPUT, "the outcome must be committed or not-committed");
