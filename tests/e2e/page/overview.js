@@ -188,7 +188,7 @@ await travel({
     const commands = (await daemon.json('/kinds')).kinds.filter(kind => kind.command).map(kind => kind.command.name);
     assert.deepEqual((await links.allTextContents()).sort(), [...commands, 'job file'].sort());
     assert.deepEqual(await page.locator('.choices .card').first().locator('strong').allTextContents(),
-      ['sql purge', 'sql mask', 'sql update', 'sql run']);
+      ['sql purge', 'sql update', 'sql mask', 'sql run']);
     assert.equal(await page.getByText('table create').isVisible(), false);
     await checkLayout('choices');
     await links.first().click();

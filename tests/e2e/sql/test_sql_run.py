@@ -64,7 +64,8 @@ def dump(prefix=""):
 
 
 def run(site, *words, **expected):
-    return site.drover("sql", "run", "--url", site.url, "--yes", "--allow-scan", "--batch-max", "16", *words, **expected)
+    return site.drover("sql", "run", "--url", site.url, "--yes", "--allow-scan", "--batch-max", "16", *words,
+                       **expected)
 
 
 def on_twin(site, sql):
@@ -95,7 +96,8 @@ def tables_equal_their_twins(site):
     dice = random.Random(f"{seed} {site.kind}")
     create(site, "twin_")
     before = create(site, "")
-    for sql in (*FORMS[site.kind][:None if IS_LONG else 4], *(generate(site, dice) for _ in range(40 if IS_LONG else 1))):
+    forms = FORMS[site.kind][:None if IS_LONG else 4]
+    for sql in (*forms, *(generate(site, dice) for _ in range(40 if IS_LONG else 1))):
         said = run(site, sql.replace("~", ""))
         assert before != site.sql(dump()) == on_twin(site, sql), (seed, sql, said)
         site.drover("rollback", "last", "--yes")
@@ -159,7 +161,8 @@ def every_statement_is_checked_first(site):
         assert "line 2" in run(site, f"DELETE FROM orders WHERE id = 1;\n{sql}", code=code), sql
     assert site.sql(dump()) == before
     job = pathlib.Path(site.folder + ".json")
-    job.write_text(json.dumps({"kind": "sql.run", "store": site.url, "sql": "DELETE FROM tags", "whole_collection": True}))
+    job.write_text(json.dumps({"kind": "sql.run", "store": site.url, "sql": "DELETE FROM tags",
+                               "whole_collection": True}))
     site.drover("run", str(job), "--yes")
     assert site.rows("tags") == []
 

@@ -19,6 +19,7 @@
 #include "sql/table/table.h"
 #include "sql/text/sqltext.h"
 
+enum { GROUPED_ROWS = 5000 };
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
 
 struct run {
@@ -168,7 +169,13 @@ static enum dr_code make_job(struct run *run, json_t *job, struct dr_err *err)
                   t->listed_name, "set", is_update ? set : NULL, "where", s.where);
     DR_TRY(dr_json_set(run->current, "job", made, err));
     (void)json_object_update(job, made);
-    const bool looks_up = json_array_size(values) > 0 || x->dialect == DR_SQL_SQLITE;
+    if (s.is_grouped && run->request->tuning.batch_items_max >= GROUPED_ROWS) {
+        /* Each batch may compute all groups again, so a smaller one would be no quicker. */
+        json_t *tuning = json_pack("{s:i}", "batch_items_min", GROUPED_ROWS);
+        (void)json_object_update_missing(tuning, json_object_get(job, "tuning"));
+        DR_TRY(dr_json_set(job, "tuning", tuning, err));
+    }
+    const bool looks_up = json_array_size(values) > 0 || !x->is_pg;
     DR_TRY(s.partners && looks_up && !run->request->allow_scan ? check_speed(run, &s, err) : DR_OK);
     for (uint32_t i = 0; !is_update && !is_family && i < t->child_count; i++) {
         DR_TRY(check_children(run, &s, &t->child[i], err));

@@ -459,6 +459,10 @@ static void rewrite(struct parser *p, long where)
             write_assignment(p, a, partners);
         }
     }
+    out->is_grouped = dr_sql_scan_find(p->reader->reading.dialect, tables, "group distinct over");
+    if (p->is_postgres && out->is_grouped && json_array_size(out->values) > 0) {
+        out->where = FORMAT(p, "%s IS TRUE", out->where); /* a semi-join would compute all groups */
+    }
     dr_str_fini(&p->own);
     dr_str_fini(&p->joined);
     dr_str_fini(&p->changing);

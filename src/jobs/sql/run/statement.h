@@ -24,6 +24,7 @@ struct dr_sql_run_statement {
     json_t *set;                  /* ["column = expression"]; given empty, as is the next */
     json_t *values;               /* the new values that come from partners, for `join` */
     bool is_only, has_condition;
+    bool is_grouped; /* a partner is computed from many rows */
 };
 
 /* Appends {"line", "sql"} for each statement. Warns of BEGIN and COMMIT, and refuses other kinds.
