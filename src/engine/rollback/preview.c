@@ -314,7 +314,8 @@ static enum dr_code try_children(struct preview *p, struct dr_err *err)
         const char *note = "a dry run tries each statement alone, so it also lists as conflicts "
                            "the rows that a later one changed; the rollback restores those";
         dr_json_push(&p->undo.restore.differences,
-                     json_pack("{s:s, s:s}", "kind", "parts", "warning", note));
+                     json_pack("{ss ss ss sn sn sn sb}", "kind", "parts", "warning", note, "table",
+                               "", "column", "from", "to", "settled", 1));
     }
     return DR_OK;
 }

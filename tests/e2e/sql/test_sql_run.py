@@ -94,6 +94,9 @@ def generate(site, dice):
 def tables_equal_their_twins(site):
     seed = int(os.environ.get("SEED", 1))
     dice = random.Random(f"{seed} {site.kind}")
+    if site.kind != "sqlite":
+        site.admin("ALTER DATABASE drover SET timezone = 'Japan';" if site.kind == "postgres" else
+                   "SET GLOBAL time_zone = '+05:45';")
     create(site, "twin_")
     before = create(site, "")
     forms = FORMS[site.kind][:None if IS_LONG else 4]
@@ -120,7 +123,7 @@ def a_file_is_one_operation(site):
     site.drover("run", "1", "--yes")
     after = site.sql(dump())
     assert after == on_twin(site, sql)
-    assert "each statement alone" in site.drover("rollback", "last", "--dry-run")
+    assert '"parts"' in site.drover("rollback", "1", "--dry-run", "--json")  # the warning about its conflicts
     assert site.sql(dump()) == after
     for _ in range(2):
         site.drover("rollback", "last", "--yes")

@@ -17,7 +17,7 @@
 #include "jobs/sql/run/statement.h"
 #include "sql/db/script.h"
 #include "sql/table/table.h"
-#include "sql/text/sqltext.h"
+#include "sql/text/sqlscan.h"
 
 enum { GROUPED_ROWS = 5000 };
 enum { TRIED_ROWS = 100, TRIES = 3, TRIED_MS_MAX = 50, LOOKUPS_MS_MAX = 30000 };
@@ -40,7 +40,8 @@ static const char *ask(struct run *run, const char *sql)
     if (dr_sql_ok(x)) {
         x->rc = dr_sql_translate(&run->reader.reading, "sql", sql, x->arena, &translated, x->err);
     }
-    return dr_sql_string(x, "%s", x->dialect == DR_SQL_SQLITE ? sql : translated);
+    dr_sql_scan_add(&x->text, x->dialect, x->dialect == DR_SQL_SQLITE ? sql : translated);
+    return dr_sql_string(x, " ");
 }
 #define ASK(run, ...) ask(run, dr_sql_format(&(run)->x, __VA_ARGS__))
 
@@ -278,7 +279,6 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     if (info->dialect == DR_SQL_MARIADB) {
         run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
     }
-    run->x.is_verbatim = true;
     run->x.zone = info->zone[0] != '\0' ? info->zone : NULL;
     const enum dr_code rc = read_statements(run, err);
     dr_sql_script_fini(&run->x);
@@ -327,8 +327,8 @@ static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err 
     (void)dr_jr_bool(jr, "allow_no_key", false, &(bool){false});
     (void)dr_jr_any(jr, "replicas", false, &(const json_t *){NULL});
     dr_request_read_sql_consent(jr, r);
-    return json_object_get(jr->object, "database") != NULL ? jr->rc
-                                                           : dr_sql_purge_read_database(jr, r, err);
+    struct dr_jr copy = *jr; /* "database" stays an unknown key: statements name their own */
+    return dr_sql_purge_read_database(&copy, r, err);
 }
 
 static void release(void *details)

@@ -171,7 +171,7 @@ static struct source read_source(const struct parser *p, long i, long upto)
     }
     s.name = i;
     i = token_at(p, i + is_at(p, i + 1, "(") * !is_at(p, i, "("))->last + 1;
-    i += is_at(p, i, "*") + 2 * is_at(p, i, "with");
+    i += is_at(p, i, "*") + 2L * is_at(p, i, "with");
     i = is_at(p, i, "partition") && is_at(p, i + 1, "(") ? p->at[i + 1].last + 1 : i;
     i += is_at(p, i, "as");
     s.upto = find(p, i, upto, JOINS);
@@ -270,7 +270,8 @@ static bool is_own(const struct parser *p, const char *expression)
 static bool reads(const struct parser *p, const char *expression, long column)
 {
     struct dr_sql_run_reader reader = *p->reader;
-    DR_AUTO(arena) struct dr_arena *scratch = reader.arena = dr_arena_create(DR_ERR_BYTES);
+    DR_AUTO(arena) struct dr_arena *scratch = dr_arena_create(DR_ERR_BYTES);
+    reader.arena = scratch;
     struct parser e = {.reader = &reader};
     const char *name = name_at(p, column);
     bool is_read = false;
@@ -509,8 +510,8 @@ enum dr_code dr_sql_run_split(const struct dr_sql_run_reader *r, const char *tex
         if (is_wrapper) {
             begun_at = dr_sql_token_is(first, "begin start") ? line : 0;
             dr_warn(warnings, DR_WARN_AFFECTS_APPLICATION,
-                    "BEGIN and COMMIT are left out: others see each batch at once, and after a "
-                    "failure drover rollback undoes what was done");
+                    "BEGIN and COMMIT are left out: each batch commits, and drover rollback undoes "
+                    "all");
         } else if (dr_sql_token_is(first, "update delete with")) {
             json_t *sql = json_stringn(text, (size_t)(t.at - text));
             DR_TRY(dr_json_add(list, json_pack("{s:i, s:o}", "line", line, "sql", sql), err));
