@@ -12,7 +12,7 @@ import random
 import sys
 
 import paths  # noqa: F401
-from harness import IS_LONG, KILLED, case, run_cases
+from harness import IS_LONG, KILLED, case, run_cases, serving
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
@@ -168,6 +168,21 @@ def every_statement_is_checked_first(site):
                                "whole_collection": True}))
     site.drover("run", str(job), "--yes")
     assert site.rows("tags") == []
+
+
+@case("sqlite", long=ENGINES)
+def a_daemon_runs_statements_under_its_guards(site):
+    create(site, "")
+    config = pathlib.Path(site.folder + ".json")
+    config.write_text(json.dumps({"stores": {"shop": site.url}, "protect": ["users"]}))
+    config.chmod(0o600)
+    site.drover("legal-hold", "add", "h", "--url", site.url, "--table", "tags", "--where", "tid = 2", "--reason", "x")
+    with serving("--data", site.data, "--config", str(config)) as daemon:
+        command = ("--server", daemon.url, "sql", "run", "--url", "shop", "--yes", "--allow-scan")
+        for sql in ("", "DELETE FROM tags WHERE tid = 1;"):
+            site.drover(*command, sql + "DELETE FROM users WHERE id = 1", code=3)
+        site.drover(*command, "UPDATE tags SET uid = 0 WHERE tid < 4; DELETE FROM tags WHERE tid > 1")
+    assert site.rows("tags", columns="uid") == ["0", "2"]
 
 
 sys.exit(run_cases(open_site))

@@ -70,8 +70,8 @@ static enum dr_code check_children(struct run *run, const struct dr_sql_run_stat
     const char *child = k->root_table != NULL ? k->root_table : k->child_table;
     if (*own == '\0' || !k->is_readable || k->is_implied || json_object_get(run->changed, child) ||
         ASK(run,
-            "SELECT 1 FROM %s WHERE %s AND (%s) IN (SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE) "
-            "LIMIT 1",
+            "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
+            "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
             s->from, s->where, own + 1, other + 1, quote(run, k->child_schema),
             quote(run, k->child_table), k->is_self ? s->where : "1 = 0") == NULL) {
         return run->x.rc;
@@ -82,6 +82,7 @@ static enum dr_code check_children(struct run *run, const struct dr_sql_run_stat
                              k->child_table, dr_sql_action_name(k->on_delete));
 }
 
+/* With LIMIT 1, PostgreSQL would expect an early hit and choose a nested loop. */
 static enum dr_code check_partners(struct run *run, const struct dr_sql_run_statement *s,
                                    const struct dr_sql_table *t, struct dr_err *err)
 {
@@ -94,8 +95,8 @@ static enum dr_code check_partners(struct run *run, const struct dr_sql_run_stat
     for (size_t i = 0; i < json_array_size(s->values); i++) {
         const char *value = json_string_value(json_array_get(s->values, i));
         if (ASK(run,
-                "SELECT 1 FROM %s GROUP BY %s HAVING count(DISTINCT CAST((%s) AS %s)) > 1 OR "
-                "count(%s) NOT IN (0, count(*)) LIMIT 1",
+                "SELECT sum(1) FROM (SELECT 1 FROM %s GROUP BY %s HAVING count(DISTINCT "
+                "CAST((%s) AS %s)) > 1 OR count(%s) NOT IN (0, count(*))) d",
                 s->join, key + 1, value, type, value) != NULL) {
             return dr_fail(err, DR_REFUSED,
                            "a row of %s has several partners with different values of %s, and the "

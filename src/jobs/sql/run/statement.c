@@ -170,7 +170,7 @@ static struct source read_source(const struct parser *p, long i, long upto)
         token_at(p, i)->is_table = true;
     }
     s.name = i;
-    i = token_at(p, i + is_at(p, i + 1, "(") * !is_at(p, i, "("))->last + 1;
+    i = token_at(p, i + (is_at(p, i + 1, "(") && !is_at(p, i, "(")))->last + 1;
     i += is_at(p, i, "*") + 2L * is_at(p, i, "with");
     i = is_at(p, i, "partition") && is_at(p, i + 1, "(") ? p->at[i + 1].last + 1 : i;
     i += is_at(p, i, "as");
