@@ -13,11 +13,13 @@
 
 enum { SINGLY_MAX = 5 }; /* so few rows get a statement each, so that a refusal names its row */
 
+enum { NUMBERS_PER_ROW_MAX = 6 };
+
 struct updating {
     struct dr_sql_script x;
     const struct dr_sql_update *u;
     struct dr_sql_shape shape;
-    const char *old_reads, *new_reads, *key_names, *mode;
+    const char *old_reads, *new_reads, *key_names, *mode, *range;
     uint32_t old_count;
     struct dr_value *rows; /* of one statement, each with all columns of the shape */
     uint64_t row_count, old_bytes;
@@ -124,26 +126,46 @@ static enum dr_code describe_batch(struct updating *w, struct dr_err *err)
 
 /* ---- the statements ---- */
 
-/* No row can be inserted between consecutive integers, so a range names exactly these rows. */
-static bool is_consecutive(const struct dr_sql_update *u, uint64_t from, uint64_t upto)
+/* Integer keys that lie close together are found fastest as a range. A string with a byte for each
+ * number in it names exactly these rows, whatever others insert. NULL for other keys. */
+static const char *name_range(struct dr_sql_script *x, const struct dr_sql_update *u)
 {
-    bool is_run = u->integer_key != NULL;
-    for (uint64_t i = from; is_run && i < upto; i++) {
+    int64_t low = INT64_MAX, high = INT64_MIN;
+    for (uint64_t i = 0; i < u->count; i++) {
         const struct dr_value *v = &u->key[u->pick[i]];
-        is_run =
-            v->type == DR_V_INT && (uint64_t)v->i - (uint64_t)u->key[u->pick[from]].i == i - from;
+        if (u->integer_key == NULL || v->type != DR_V_INT || v->i < 0) {
+            return NULL;
+        }
+        low = v->i < low ? v->i : low;
+        high = v->i > high ? v->i : high;
     }
-    return is_run;
+    const uint64_t width = (uint64_t)(high - low) + 1;
+    const char *range =
+        dr_sql_format(x, "%s BETWEEN %" PRId64 " AND %" PRId64, u->integer_key, low, high);
+    if (width == u->count || width / u->count >= NUMBERS_PER_ROW_MAX) {
+        return width == u->count ? range : NULL;
+    }
+    char *marks = memset(dr_arena_alloc(x->arena, width), '0', width);
+    for (uint64_t i = 0; i < u->count; i++) {
+        marks[u->key[u->pick[i]].i - low] = '1';
+    }
+    const bool is_sqlite = x->dialect == DR_SQL_SQLITE;
+    const char *open = x->is_pg ? "bytea" : is_sqlite ? "CAST(" : "_binary";
+    const char *close = is_sqlite ? " AS BLOB)" : "";
+    /* A server may test the second term first, and must not overflow then. */
+    return dr_sql_format(x,
+                         "%s AND substr(%s'%.*s'%s, CASE WHEN %s THEN (%s - %" PRId64
+                         " + 1)%s END, 1) <> %s'0'%s",
+                         range, open, (int)width, marks, close, range, u->integer_key, low,
+                         x->is_pg ? "::int" : "", open, close);
 }
 
 static void add_keys(struct updating *w, uint64_t from, uint64_t upto)
 {
-    const struct dr_sql_update *u = w->u;
-    if (is_consecutive(u, from, upto)) {
-        dr_str_addf(&w->x.text, " WHERE %s BETWEEN %" PRId64 " AND %" PRId64, u->integer_key,
-                    u->key[u->pick[from]].i, u->key[u->pick[upto - 1]].i);
+    if (w->range != NULL) {
+        dr_str_addf(&w->x.text, " WHERE %s", w->range);
     } else {
-        u->add_keys(u, &w->x, from, upto);
+        w->u->add_keys(w->u, &w->x, from, upto);
     }
 }
 
@@ -267,8 +289,8 @@ static enum dr_code update_all(struct updating *w, struct dr_err *err)
     if (t->has_deferrable || t->has_deferrable_trigger) {
         DR_TRY(dr_sql_command(&w->x, "SET CONSTRAINTS ALL IMMEDIATE"));
     }
-    uint64_t each =
-        is_consecutive(u, 0, u->count) || u->count < u->keys_max ? u->count : u->keys_max;
+    w->range = u->count > SINGLY_MAX ? name_range(&w->x, u) : NULL;
+    uint64_t each = w->range != NULL || u->count < u->keys_max ? u->count : u->keys_max;
     each = u->count <= SINGLY_MAX ? 1 : each;
     w->rows = dr_arena_alloc(w->x.arena, each * w->shape.column_count * sizeof *w->rows);
     for (uint64_t from = 0; from < u->count; from += each) {
