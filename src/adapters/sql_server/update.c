@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "adapters/sql_server/sql_private.h"
+#include "sql/text/sqltext.h"
 
 static void add_keys(const struct dr_sql_update *u, struct dr_sql_script *q, uint64_t from,
                      uint64_t upto)
@@ -20,12 +21,18 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     uint64_t *same = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *same);
     const bool is_integer = t->key_count == 1 && first->class == SQL_STORE_INT && !first->is_bool;
+    /* The other side of a join is not locked, so condition and values need one snapshot. MySQL
+     * cannot read the table that it updates. */
+    const struct dr_purge_spec *spec = &c->walk.spec;
+    const bool is_join = spec->reads_other_rows && dr_sql_has_name(spec->assignments, "select") &&
+                         (q.is_pg || !dr_sql_reads_table(spec->where, t->name));
     sql_store_add_from_key(&q, t);
     struct dr_sql_update u = {.db = q.db,
                               .table = t->described,
                               .range = c->range,
-                              .assignments = c->walk.spec.assignments,
-                              .zone = c->walk.spec.zone,
+                              .assignments = spec->assignments,
+                              .zone = spec->zone,
+                              .where = is_join ? spec->where : NULL,
                               .from = q.text.data + strlen(" FROM "),
                               .key = c->key,
                               .pick = same,
@@ -45,7 +52,7 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
 static enum dr_code await_row(struct sql_store_change *c, struct dr_err *err)
 {
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
-    dr_sql_command(&q, q.is_pg ? "SET LOCAL lock_timeout = '1s'" : NULL);
+    DR_TRY(dr_sql_limit_lock_waits(q.db, 1000, err));
     q.setting.enter = q.is_pg ? NULL
                               : "SET @drover_wait = @@innodb_lock_wait_timeout, "
                                 "innodb_lock_wait_timeout = 1";

@@ -71,6 +71,10 @@ enum dr_code sqlite_take(void *impl, const struct dr_range *r, struct dr_take *t
     if (!dr_mask_is_update(r->mask)) {
         return DR_OK;
     }
+    struct sqlite_node *n = NULL;
+    DR_TRY(sqlite_node_find(impl, r->node, &n, err));
+    DR_TRY(
+        dr_sqlite_exec(&n->sql, "PRAGMA cache_size = -12000", err)); /* rows are read four times */
     DR_TRY(sqlite_scan(impl, r, take->budget, take->from, take->batch, err));
     range.updated = take->batch;
     range.before_commit = hand_over;

@@ -152,11 +152,8 @@ static const char *name_range(struct dr_sql_script *x, const struct dr_sql_updat
     const bool is_sqlite = x->dialect == DR_SQL_SQLITE;
     const char *open = x->is_pg ? "bytea" : is_sqlite ? "CAST(" : "_binary";
     const char *close = is_sqlite ? " AS BLOB)" : "";
-    /* A server may test the second term first, and must not overflow then. */
-    return dr_sql_format(x,
-                         "%s AND substr(%s'%.*s'%s, CASE WHEN %s THEN (%s - %" PRId64
-                         " + 1)%s END, 1) <> %s'0'%s",
-                         range, open, (int)width, marks, close, range, u->integer_key, low,
+    return dr_sql_format(x, "%s AND substr(%s'%.*s'%s, (%s - %" PRId64 ")%s, 1) <> %s'0'%s", range,
+                         open, (int)width, marks, close, u->integer_key, low - 1,
                          x->is_pg ? "::int" : "", open, close);
 }
 
@@ -235,7 +232,12 @@ static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
     dr_sql_scan_add(&x->text, x->dialect, w->u->assignments);
     x->zone = w->u->zone;
     add_keys(w, from, upto);
-    if (x->dialect == DR_SQL_MARIADB) {
+    if (w->u->where != NULL) {
+        dr_str_add(&x->text, " AND ");
+        dr_sql_add_where(&x->text, w->u->where);
+    }
+    if (x->dialect == DR_SQL_MARIADB) { /* the limit keeps it from locking the row after them */
+        dr_str_addf(&x->text, " ORDER BY %s LIMIT %" PRIu64, w->key_names, upto - from);
         x->setting.enter = dr_sql_format(
             x,
             "SET @drover_mode = @@sql_mode, @drover_wait = @@innodb_lock_wait_timeout, sql_mode = "

@@ -13,6 +13,7 @@ struct dr_sql_update {
     const struct dr_sql_table *table;
     const struct dr_range *range;
     const char *assignments, *zone; /* as in dr_purge_spec */
+    const char *where;              /* asked once more by the UPDATE itself, or NULL */
     const char *from;               /* the table as SQL, with any index hint */
     const struct dr_value *key;     /* of all items, as the store names them */
     const uint64_t *pick;           /* the items to update */

@@ -161,6 +161,26 @@ def a_locked_row_is_waited_for(site):
     assert count(site, "price = id") == 598 and site.rows("t", "id IN (250, 251)", "price") == ["-1", "7"]
 
 
+@case("postgres")
+def a_partner_goes_after_its_row_is_locked(site):
+    """So few rows get a statement each, and a trigger makes the first one wait."""
+    prices(site)
+    site.fill("other", "id int PRIMARY KEY", "n", 4)
+    site.sql("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN"
+             " PERFORM pg_advisory_xact_lock(1); RETURN NEW; END $$;"
+             " CREATE TRIGGER waits BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f();"
+             " ALTER FUNCTION f SET lock_timeout = 0;")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with site.transaction("SELECT 1, pg_advisory_xact_lock(1)") as send:
+            running = pool.submit(site.drover, "sql", "run", "--url", site.url, "--allow-triggers", "--yes",
+                                  "UPDATE t SET price = -o.id FROM other o WHERE o.id = t.id")
+            while site.number("SELECT count(*) FROM pg_locks WHERE NOT granted") == 0:
+                assert not running.done(), running.result()
+            send("DELETE FROM other WHERE id = 3;\n")
+        running.result()
+    assert site.rows("t", "id <= 4", "price") == ["-1", "-2", "-4", "3"]
+
+
 @case(*USUAL, long=ALL)
 def a_rejected_row_is_named(site):
     prices(site, ", CHECK (price NOT IN (3000001, 33300))")
