@@ -7,14 +7,15 @@ import contextlib
 import json
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
-import time
 
 import paths  # noqa: F401
+from frozen import is_frozen
 from sql_site import open_site
 from tcp_proxy import Rule, TcpProxy
-from harness import ALL, BLOCKED, INNODB, KILLED, REFUSED, case, run_cases
+from harness import ALL, BLOCKED, DROVER, INNODB, KILLED, REFUSED, case, run_cases, start_command, until
 
 USUAL = ("sqlite", "mariadb", "postgres")
 TWO, THREE = ("mariadb", "postgres"), ("mariadb", "postgres", "mysql")
@@ -134,14 +135,22 @@ def a_new_server_lacks_the_last_batches(site):
     site.tell("halt")
     subprocess.run(["cp", "-a", files, older], check=True)
     site.tell("again")
-    site.drover("run", "1", "--yes", fault="erase.archived@3=kill", code=KILLED)
-    acknowledged = first_unchanged(site)
-    site.tell("halt")
-    shutil.rmtree(files)
-    older.rename(files)
-    site.tell("again")
-    assert 1 < first_unchanged(site) < acknowledged
-    site.drover("run", "1", "--yes")
+    for point in "erase.archived@3", "worker.saved@2":  # inside a transaction, and between two
+        with start_command([DROVER, "--data", site.data, "run", "1", "--yes"], fault=point + "=stop") as running:
+            try:
+                until(lambda: is_frozen(running))
+                acknowledged = first_unchanged(site)
+                site.tell("crash")
+                shutil.rmtree(files)
+                subprocess.run(["cp", "-a", older, files], check=True)
+                site.tell("again")
+                assert 1 < first_unchanged(site) < acknowledged
+                if point.startswith("worker"):
+                    running.send_signal(signal.SIGCONT)
+                    said = running.communicate(timeout=120)
+                    assert running.returncode == 0, said
+            finally:
+                running.kill()
     check_once_and_back(site)
 
 
@@ -151,9 +160,7 @@ def a_locked_row_is_waited_for(site):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         with site.transaction("SELECT id FROM t WHERE id IN (250, 251) FOR UPDATE") as send:
             running = pool.submit(update, site)
-            until = time.monotonic() + 60
-            while first_unchanged(site) < 250:
-                assert time.monotonic() < until and not running.done()
+            until(lambda: first_unchanged(site) == 250)
             send("UPDATE t SET price = 7 WHERE id = 250; UPDATE t SET price = -1 WHERE id = 251;\n")
         running.result()
     assert count(site, "price = id * 100") == 498 and site.rows("t", "id IN (250, 251)", "price") == ["-1", "700"]
@@ -174,8 +181,7 @@ def a_partner_goes_after_its_row_is_locked(site):
         with site.transaction("SELECT 1, pg_advisory_xact_lock(1)") as send:
             running = pool.submit(site.drover, "sql", "run", "--url", site.url, "--allow-triggers", "--yes",
                                   "UPDATE t SET price = -o.id FROM other o WHERE o.id = t.id")
-            while site.number("SELECT count(*) FROM pg_locks WHERE NOT granted") == 0:
-                assert not running.done(), running.result()
+            until(lambda: site.number("SELECT count(*) FROM pg_locks WHERE NOT granted"))
             send("DELETE FROM other WHERE id = 3;\n")
         running.result()
     assert site.rows("t", "id <= 4", "price") == ["-1", "-2", "-4", "3"]
