@@ -68,7 +68,7 @@ static void describe(const json_t *d, bool is_settled, struct dr_str *line)
         dr_str_addf(line, "goes into %s", dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "trigger_effects") == 0) {
         dr_str_addf(line,
-                    "its triggers write to %s; that may not end as it was before the purge, so "
+                    "its triggers write to %s; that may not end as it was before, so "
                     "check it afterwards",
                     dr_json_get_string(d, "to"));
     } else if (strcmp(kind, "table_triggers") == 0) {

@@ -413,7 +413,8 @@ static enum sql_update_state judge_update(struct masking *m, struct sql_item *it
         cell->wanted = is_written ? *old : cell->now;
         if (!c->is_stamp) {
             is_new = is_new && is_written;
-            is_old = is_old && sql_rows_is_equal(&m->run, p, old, &cell->now);
+            is_old = is_old && (sql_rows_is_equal(&m->run, p, old, &cell->now) ||
+                                (m->count > 1 && sql_mask_may_be_stamped(m, c->pair, true)));
             was_equal = was_equal && sql_rows_is_equal(&m->run, p, old, after);
         }
     }

@@ -93,6 +93,8 @@ enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, stru
 
 /* ---- mask_stamps.c ---- */
 
+/* In the undo of an update: whether a trigger may, or does, set the column to the current time. */
+bool sql_mask_may_be_stamped(struct masking *m, uint32_t pair, bool is_certain);
 /* After the undo of a table with triggers, which has written those items. */
 void sql_mask_restore_stamps(struct masking *m, struct sql_list written);
 

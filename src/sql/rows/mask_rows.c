@@ -259,7 +259,8 @@ static const struct sql_pair *find_altered(struct masking *m, struct sql_list it
             const bool is_good =
                 m->is_undo ? p->converts || sql_rows_is_equal(&m->run, p, &c->wanted, &c->now)
                            : c->has_no_value;
-            if (row->item.found != 1 || !is_good) {
+            if (row->item.found != 1 ||
+                !(is_good || sql_mask_may_be_stamped(m, m->column[i].pair, false))) {
                 return p;
             }
         }

@@ -26,6 +26,24 @@ static bool is_time(const struct masking *m, uint32_t i)
             (type == DR_LOGICAL_TIMESTAMP || type == DR_LOGICAL_TIMESTAMPTZ));
 }
 
+bool sql_mask_may_be_stamped(struct masking *m, uint32_t pair, bool is_certain)
+{
+    return m->is_update && m->is_undo && m->target.fires &&
+           sql_rows_read_triggers(&m->run, m->target.known) != NULL &&
+           (is_certain ? setting_of(m, pair) == SQL_STAMPS : is_time(m, pair));
+}
+
+/* The row of an update counts as back if only a trigger's times differ. The rollback has named
+ * those before it began. */
+static bool has_only_times_wrong(struct masking *m, const struct sql_item *item)
+{
+    bool is_back = m->is_update && item->differs != NULL;
+    for (uint32_t i = 0; is_back && i < m->target.pair_count; i++) {
+        is_back = !item->differs[i] || is_time(m, i);
+    }
+    return is_back;
+}
+
 /* The values that the row should have; NULL if it has them. A time that has not moved may be the
  * trigger's or the application's, so it stays, and the row is listed. */
 static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
@@ -43,7 +61,7 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
             doubtful = m->target.pair[i].to->name;
         }
     }
-    if (doubtful != NULL && !is_edited) {
+    if (doubtful != NULL && !is_edited && !m->is_update) {
         sql_rows_reject(
             &row->item, DR_REJECT_TRIGGERED,
             dr_sql_format(
@@ -60,7 +78,12 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
         has_work |= differs(m, i, value, row->now);
     }
     for (uint32_t i = 0; value != NULL && i < m->count; i++) {
-        value[m->column[i].pair] = row->cell[i].now;
+        const struct masked_cell *c = &row->cell[i];
+        const uint32_t pair = m->column[i].pair;
+        const bool is_stamped =
+            row->item.state == SQL_WRITTEN && sql_mask_may_be_stamped(m, pair, false);
+        value[pair] = is_stamped ? c->wanted : c->now;
+        has_work |= !sql_rows_is_equal(&m->run, &m->target.pair[pair], &value[pair], &c->now);
     }
     return has_work ? value : NULL;
 }
@@ -92,7 +115,8 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
     t.compared = (struct dr_sql_columns){.at = sql_rows_alloc(r, t.pair_count, sizeof(uint32_t))};
     for (uint32_t i = 0; sql_rows_ok(r) && i < t.pair_count; i++) {
         t.compared.at[t.compared.count] = i;
-        t.compared.count += sql_mask_is_other(m, i);
+        t.compared.count += sql_mask_is_other(m, i) ||
+                            (t.pair[i].is_written && sql_mask_may_be_stamped(m, i, false));
     }
     for (size_t n = 0; sql_rows_ok(r) && n < count; n++) {
         struct masked_row *row = &m->row[n];
@@ -107,7 +131,8 @@ void sql_mask_restore_stamps(struct masking *m, struct sql_list written)
     }
     for (const struct sql_item *item = t.item; sql_rows_ok(r) && item < t.item + t.item_count;
          item++) {
-        if (item->state == SQL_REJECTED && m->row[item->row - m->batch->row].overwritten == NULL) {
+        if (item->state == SQL_REJECTED && !has_only_times_wrong(m, item) &&
+            m->row[item->row - m->batch->row].overwritten == NULL) {
             sql_rows_reject(&m->row[item->row - m->batch->row].item, item->cause, item->reason);
         }
     }

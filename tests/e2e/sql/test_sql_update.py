@@ -4,6 +4,7 @@
 """drover sql update changes each row once: kills, lost replies, failovers, locks and rejected rows."""
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import pathlib
 import shutil
@@ -140,7 +141,7 @@ def a_new_server_lacks_the_last_batches(site):
             try:
                 until(lambda: is_frozen(running))
                 acknowledged = first_unchanged(site)
-                site.tell("crash")
+                site.tell("halt")
                 shutil.rmtree(files)
                 subprocess.run(["cp", "-a", older, files], check=True)
                 site.tell("again")
@@ -220,6 +221,27 @@ def stamps_move_and_come_back(site):
     site.sql("UPDATE t SET note = 'mine' WHERE id = 9;")
     check_once_and_back(site)
     assert site.rows("t", "at > '2021-01-01'", "id") == ["9"]
+
+
+@case(*USUAL, long=ALL)
+def a_trigger_sets_the_time(site):
+    """Only SQLite and a superuser of PostgreSQL can keep the trigger from setting it in the rollback too."""
+    trigger = {"sqlite": "AFTER UPDATE ON t BEGIN UPDATE t SET at = CURRENT_TIMESTAMP WHERE id = NEW.id; END",
+               "mariadb": "BEFORE UPDATE ON t FOR EACH ROW SET NEW.at = now()",
+               "postgres": "BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()"}[site.dialect]
+    urls = [site.url]
+    if site.dialect == "postgres":
+        site.sql("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.at = now(); RETURN NEW; END $$;")
+        urls.append(site.url.replace("//drover:", "//postgres:"))
+    for url, options in itertools.product(urls, ((), ("--set", "at = CURRENT_TIMESTAMP"))):
+        prices(site)
+        define = site.admin if site.dialect == "mariadb" else site.sql
+        define(f"ALTER TABLE t ADD at timestamp NULL; CREATE TRIGGER stamps {trigger};")
+        update(site, "--allow-triggers", *options, url=url)
+        assert "t.at" in site.drover("rollback", "1", "--yes", fault="restore.after=kill", code=KILLED)
+        said = site.drover("rollback", "1", "--yes")
+        assert (count(site, "price = id"), site.items()["undone"]) == (600, 500), said
+        assert count(site, "at IS NULL") == (100 if url == site.url and site.kind != "sqlite" else 600)
 
 
 @case(*TWO, long=THREE)
