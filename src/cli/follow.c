@@ -515,12 +515,6 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
         dr_cli_warn("%s did not come back; see drover report %lld",
                     dr_show_items(op, dr_show_not_restored(op), done), (long long)op->id);
     }
-    if (op->status == DR_O_STOPPED && op->pause_cause == DR_CAUSE_RUN_TIME) {
-        dr_cli_say(c, "its run time is over; the next run of the same command does the rest");
-        say_late(c, op);
-        dr_cli_say_undo(c, op);
-        return;
-    }
     switch (op->status) {
     case DR_O_BLOCKED:
     case DR_O_ROLLBACK_BLOCKED:
@@ -533,6 +527,10 @@ static void say_ending(struct dr_cli *c, const struct dr_op *op)
     case DR_O_STOPPING:
         dr_cli_say(c, "%s%sgo on with: drover run %lld", op->wish_reason,
                    op->wish_reason[0] != '\0' ? "; " : "", (long long)op->id);
+        if (op->pause_cause == DR_CAUSE_RUN_TIME) {
+            say_late(c, op);
+            dr_cli_say_undo(c, op);
+        }
         break;
     case DR_O_DONE:
         say_late(c, op);

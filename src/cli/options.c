@@ -271,7 +271,9 @@ enum dr_code dr_args_parse(int argc, const char *const *argv, const struct dr_op
             is_words_only = true;
             continue;
         }
-        if (is_words_only || text[0] != '-' || text[1] == '\0') {
+        const bool is_comment = dr_starts_with(text, "--") && strchr(text, '\n') &&
+                                text[strcspn(text, "= \n")] != '='; /* of SQL */
+        if (is_words_only || text[0] != '-' || text[1] == '\0' || is_comment) {
             if (out->word_count == DR_ARGS_WORDS_MAX) {
                 return dr_fail(err, DR_USAGE,
                                "more than %d words; give \"-\" and pass the ids on standard input",

@@ -114,7 +114,7 @@
      .key = "archive_days"}, \
     {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
      .key = "drift"}, \
-    {"run-time", "DURATION", "stop after this long, such as 2h; the next run does the rest", \
+    {"run-time", "DURATION", "stop after this long, such as 2h; drover run OP continues", \
      DR_OPT_DURATION, .key = "run_time"}, \
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"}, \
     DR_OPTIONS_GUARDS, \

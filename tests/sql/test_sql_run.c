@@ -57,8 +57,8 @@ static void test_only_partners_go_into_subqueries(void **state)
 {
     check(DR_SQL_POSTGRES,
           "UPDATE t o SET a = p.a, b = NULL FROM p WHERE p.k = o.k AND c BETWEEN 1 AND 2",
-          "t|c BETWEEN 1 AND 2 AND EXISTS (SELECT 1 FROM p WHERE p.k = t.k)|a = (SELECT p.a FROM p "
-          "WHERE p.k = t.k LIMIT 1)|b = NULL");
+          "t|c BETWEEN 1 AND 2 AND EXISTS (SELECT 'partner' FROM p WHERE p.k = t.k)|a = "
+          "(SELECT p.a FROM p WHERE p.k = t.k LIMIT 1)|b = NULL");
     check(DR_SQL_MARIADB, "DELETE t FROM t JOIN p ON p.k = k WHERE a AND b || p.c",
           "t|EXISTS (SELECT 1 FROM p WHERE p.k = k AND (a AND b || p.c))");
 }

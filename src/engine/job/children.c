@@ -165,17 +165,6 @@ static enum dr_code wait_for(const struct call *c, const struct dr_op *child, st
 
 /* ---- forward ---- */
 
-static enum dr_code read_tuning(const struct call *c, json_t **out, struct dr_err *err)
-{
-    DR_AUTO(free) char *text = NULL;
-    enum dr_code rc = dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err);
-    if (rc == DR_OK && text != NULL && text[0] != '\0') {
-        rc = dr_json_parse("tuning", text, strlen(text), out, err);
-    }
-    (void)json_object_del(*out, "max_items");
-    return rc;
-}
-
 static enum dr_code store_child(const struct call *c, const struct dr_prepared *p,
                                 struct dr_err *err)
 {
@@ -208,8 +197,15 @@ static enum dr_code plan_child(const struct call *c, const json_t *job, enum pur
                                struct dr_prepared *p, json_t **summary_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *tuning = NULL;
-    DR_TRY(read_tuning(c, &tuning, err));
+    DR_AUTO(free) char *text = NULL;
+    DR_TRY(dr_queue_texts(c->queue, c->lease->op_id, NULL, NULL, &text, err));
+    DR_TRY(text && *text ? dr_json_parse("tuning", text, strlen(text), &tuning, err) : DR_OK);
+    const uint64_t limit = dr_json_get_count(tuning, "max_items");
+    (void)json_object_del(tuning, "max_items");
     DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, p, err));
+    if (json_object_get(job, "max_items") != NULL && p->request->max_items == 0) {
+        p->request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */
+    }
     DR_TRY(confirm_store(c, job, p, err));
     if (dr_job_is_nothing_due(p)) {
         return summary_out == NULL ? DR_OK : dr_plan_to_json(p->plan, false, summary_out, err);

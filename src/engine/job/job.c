@@ -22,6 +22,7 @@
 #include "engine/operation/space.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
+#include "engine/plan/builder.h"
 #include "engine/plan/warnings.h"
 #include "engine/queue/earlier.h"
 #include "engine/request/paths.h"
@@ -509,18 +510,37 @@ enum dr_code dr_job_find(struct dr_queue *q, const char *key, const json_t *aske
     return check_same(q, *op_id_out, key, hash, err);
 }
 
+struct applicant {
+    struct dr_queue *queue;
+    const struct dr_prepared *job;
+};
+
+/* The plan of a file of statements has "changes": {TABLE: true}. Its children need no check. */
 static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct dr_err *err)
 {
-    const struct dr_request *r = arg;
-    if (op->ended_at != 0 || op->status == DR_O_PLANNED || strcmp(op->kind, r->kind->name) != 0 ||
-        strcmp(op->target, dr_request_target(r)) != 0 ||
+    const struct applicant *a = arg;
+    const struct dr_request *r = a->job->request;
+    DR_AUTO(json) json_t *summary = NULL;
+    if (op->ended_at != 0 || op->status == DR_O_PLANNED || op->parent_id != 0 ||
         !dr_url_is_same_place(op->store_url, r->store_url)) {
         return DR_OK;
     }
-    return dr_fail(err, DR_REFUSED,
-                   "operation %lld on %s has not ended, and %s; finish it with drover run %lld, or "
-                   "roll it back",
-                   (long long)op->id, op->target, r->why_alone, (long long)op->id);
+    DR_TRY(dr_job_read_summary(a->queue, op->id, &summary, err));
+    json_t *own = json_object_get(a->job->plan->facts, "changes"),
+           *other = json_object_get(json_object_get(summary, "layout"), "changes");
+    bool overlaps = own != NULL
+                        ? strcmp(op->kind, "sql.update") == 0 && json_object_get(own, op->target)
+                        : json_object_get(other, dr_request_target(r)) ||
+                              (strcmp(op->kind, r->kind->name) == 0 &&
+                               strcmp(op->target, dr_request_target(r)) == 0);
+    for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
+        overlaps |= json_object_get(other, json_object_iter_key(at)) != NULL;
+    }
+    return !overlaps ? DR_OK
+                     : dr_fail(err, DR_REFUSED,
+                               "operation %lld on %s has not ended, and %s; finish it with drover "
+                               "run %lld, or roll it back",
+                               (long long)op->id, op->target, r->why_alone, (long long)op->id);
 }
 
 /* The number is new, and in the mark before anybody sees it. A child's worker marks its number. */
@@ -548,8 +568,8 @@ enum dr_code dr_job_store(struct dr_queue *q, const struct dr_prepared *p,
     bool is_irreversible = dr_plan_is_irreversible(p->plan);
     *place_out = DR_AT_NOTHING;
     DR_TRY(hash_asked(q, put->asked != NULL ? put->asked : p->job, asked, sizeof asked, err));
-    if (r->why_alone != NULL) {
-        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, p->request, err));
+    if (r->why_alone != NULL && put->parent_id == 0) {
+        DR_TRY(dr_each_unsettled_op(q, refuse_unfinished, &(struct applicant){q, p}, err));
     }
     DR_TRY(make_texts(p, asked, &t, err));
     if (dr_queue_is_shared(q) && dr_logins_have_password(r->json)) {

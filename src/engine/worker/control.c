@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/str.h"
+#include "engine/queue/children.h"
 #include "engine/queue/neighbours.h"
 #include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
@@ -149,6 +150,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     o->tuning = fresh->stored_tuning;
     o->tuning_version = op->tuning_version;
     o->max_items = fresh->max_items;
+    o->earlier = fresh->earlier;
     o->is_loaded = true;
     o->has_ended = dr_op_status_is_final(op->status);
     store_claim(&o->claim, op);
@@ -201,6 +203,12 @@ static enum dr_code load(struct dr_control *c, int64_t op_id, bool may_add, stru
     DR_TRY(dr_queue_op(c->queue, op_id, op, err));
     if (!fresh.is_loaded || fresh.tuning_version != op->tuning_version) {
         DR_TRY(load_texts(c, &fresh, err));
+        fresh.earlier = 0;
+        struct dr_op part = {.id = op->parent_id};
+        while (fresh.max_items > 0 && part.id != 0 && part.id != op_id) {
+            fresh.earlier += part.items_done;
+            DR_TRY(dr_queue_next_child(c->queue, op->parent_id, 0, part.id, &part, err));
+        }
     }
     DR_TRY(keep_halted(c, &fresh, op, err));
     DR_TRY(keep_run_time(c, &fresh, op, err));
@@ -439,14 +447,13 @@ static void find_guard(struct op_control *o, bool is_more)
 {
     char done[32];
     char limit[32];
-    if (is_more && o->max_items > 0 && o->done >= o->max_items) {
+    if (is_more && o->max_items > 0 && o->earlier + o->done >= o->max_items) {
         o->guard_cause = DR_CAUSE_MAX_ITEMS;
-        (void)snprintf(
-            o->guard_reason, sizeof o->guard_reason,
-            "max_items reached: %s items are deleted, %s are allowed; raise it with tune "
-            "--max-items, then resume",
-            dr_human_count(o->done, done, sizeof done),
-            dr_human_count(o->max_items, limit, sizeof limit));
+        (void)snprintf(o->guard_reason, sizeof o->guard_reason,
+                       "max_items reached: %s items are done, %s are allowed; raise it with tune "
+                       "--max-items, then resume",
+                       dr_human_count(o->earlier + o->done, done, sizeof done),
+                       dr_human_count(o->max_items, limit, sizeof limit));
     } else if (o->done > o->drift_limit) {
         o->guard_cause = DR_CAUSE_DRIFT;
         (void)snprintf(o->guard_reason, sizeof o->guard_reason,
@@ -501,7 +508,7 @@ uint64_t dr_control_reserve(struct dr_control *c, int64_t op_id, uint64_t want, 
         dr_copy_text(why, why_bytes, o->guard_reason);
         granted = 0;
     } else if (o != NULL) {
-        uint64_t used = o->done + o->reserved + o->unseen;
+        uint64_t used = o->earlier + o->done + o->reserved + o->unseen;
         uint64_t left = o->max_items == 0 ? want : used < o->max_items ? o->max_items - used : 0;
         granted = want < left ? want : left;
         o->reserved += granted;

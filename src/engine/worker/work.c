@@ -106,7 +106,7 @@ static bool may_erase(void *arg, uint64_t items)
     const struct ask *a = arg;
     struct op_control o;
     return dr_control_get(a->worker->pool->control, a->lease->op_id, &o) &&
-           (o.max_items == 0 || o.done + o.unseen + items <= o.max_items);
+           (o.max_items == 0 || o.earlier + o.done + o.unseen + items <= o.max_items);
 }
 
 /* The operation's request, read once for all steps of it that this thread does. */

@@ -110,6 +110,7 @@ struct op_control {
     struct dr_tuning stored_tuning;
     struct dr_tuning tuning; /* in force: a rollback lifts the throttle */
     uint64_t max_items;      /* 0: none */
+    uint64_t earlier;        /* what earlier children of its parent have used of that */
     double drift;
     uint64_t run_time_ms; /* 0: no limit */
     uint64_t estimated;

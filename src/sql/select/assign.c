@@ -60,7 +60,7 @@ static bool add_assignment(struct dr_sql_set *s, const struct dr_sql_token *t, l
             name = is_mysql ? t[i + 1] : name;
             i = *t[i].at == '.' ? i + 2 : find(t, i + 1, sign, "]") + 1;
         }
-        char *column = dr_arena_strdup(s->arena, selection_name(name, s->arena));
+        char *column = dr_arena_strdup(s->arena, dr_sql_token_name(name, s->arena));
         for (char *c = column; s->dialect == DR_SQL_POSTGRES && *name.at != '"' && *c != 0; c++) {
             *c = (char)tolower((unsigned char)*c);
         }

@@ -20,7 +20,6 @@ bool selection_is_word(struct dr_sql_token t);
 bool selection_is_name(struct dr_sql_token t, const char *name);
 /* A keyword after which a parenthesis is not a call. */
 bool selection_is_keyword(struct dr_sql_token t);
-const char *selection_name(struct dr_sql_token t, struct dr_arena *a); /* without its quotes */
 
 /* Tokens `from` to `upto` - 1. */
 struct span {

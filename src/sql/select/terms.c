@@ -176,7 +176,7 @@ static bool is_opaque(const struct judge *j, long i)
 static bool is_among(const struct judge *j, long i, const char *names)
 {
     return selection_is_word(j->tokens.at[i]) &&
-           dr_sql_has_name(dr_or_empty(names), selection_name(j->tokens.at[i], j->arena));
+           dr_sql_has_name(dr_or_empty(names), dr_sql_token_name(j->tokens.at[i], j->arena));
 }
 
 static bool is_own_table(const struct judge *j, long i)
@@ -209,7 +209,7 @@ static bool reads_changed(const struct judge *j, long table)
         !is_at(j, next,
                "left right full inner cross straight_join group order limit offset fetch window "
                "into loop for use force ignore indexed partition tablesample");
-    const char *alias = selection_name(j->tokens.at[has_alias ? next : table], j->arena);
+    const char *alias = dr_sql_token_name(j->tokens.at[has_alias ? next : table], j->arena);
     const long upto = open >= 0 ? j->tokens.partner[open] : j->tokens.count;
     bool reads = false;
     for (long i = open + 1; !reads && i < upto; i++) {
@@ -348,7 +348,8 @@ static bool may_ask_again(struct judge *j, struct span t)
     if (j->verdict->why == NULL) {
         j->verdict->why = dr_arena_printf(j->arena, "the expression %s", doubt);
     }
-    return may_read_rows(j, t) && prove(j, t, used < 0 && only_shrinks, doubt);
+    return (j->selection->mask != NULL && is_at(j, t.from + 3, DR_SQL_PARTNER)) ||
+           (may_read_rows(j, t) && prove(j, t, used < 0 && only_shrinks, doubt));
 }
 
 static void judge_term(struct judge *j, struct span t)
@@ -420,14 +421,14 @@ static const char *read_view(struct dr_sqldb *db, const struct judge *j, long i)
     const bool has_schema = is_at(j, i - 1, ".");
     const char *sql = NULL;
     selection_add_span(&j->tokens, (struct span){has_schema ? i - 2 : i, i + 1}, &text);
-    dr_sql_bind_text(&x, x.is_pg ? text.data : selection_name(j->tokens.at[i], j->arena));
+    dr_sql_bind_text(&x, x.is_pg ? text.data : dr_sql_token_name(j->tokens.at[i], j->arena));
     if (x.is_pg) {
         sql = dr_sql_string(&x, "SELECT 'AS ' || pg_get_viewdef(to_regclass(?::text), true)");
     } else if (x.dialect == DR_SQL_SQLITE) {
         sql = dr_sql_string(
             &x, "SELECT sql FROM sqlite_master WHERE type = 'view' AND name = ? COLLATE NOCASE");
     } else {
-        dr_sql_bind_text(&x, has_schema ? selection_name(j->tokens.at[i - 2], j->arena) : "");
+        dr_sql_bind_text(&x, has_schema ? dr_sql_token_name(j->tokens.at[i - 2], j->arena) : "");
         sql = dr_sql_string(&x, "%s",
                             dr_sqldb_info(db)->is_mysql ? mysql_view_sql : mariadb_view_sql);
     }
@@ -556,7 +557,7 @@ enum dr_code selection_judge_values(struct dr_sql_set *s, const char *mask, stru
                                 v.role,  j.arena, .is_grouped = v.is_grouped};
     selection_prove(&p, all);
     for (long i = 0; dr_sql_ok(&x) && i < j.tokens.count; i++) {
-        const char *name = selection_name(j.tokens.at[i], j.arena);
+        const char *name = dr_sql_token_name(j.tokens.at[i], j.arena);
         const bool is_mysql = s->dialect == DR_SQL_MARIADB;
         const char *why =
             v.role[i].changes && (p.is_unknown || p.reads_others)

@@ -76,7 +76,7 @@ static struct span inside(const struct selection_proof *p, long open)
 
 static const char *name_at(const struct selection_proof *p, long i)
 {
-    return selection_name(p->tokens->at[i], p->arena);
+    return dr_sql_token_name(p->tokens->at[i], p->arena);
 }
 
 static const char *position_name(const struct selection_proof *p, long position)

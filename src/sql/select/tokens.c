@@ -62,12 +62,12 @@ bool selection_is_keyword(struct dr_sql_token t)
                            "some then union using when where xor");
 }
 
-const char *selection_name(struct dr_sql_token t, struct dr_arena *a)
+char *dr_sql_token_name(struct dr_sql_token t, struct dr_arena *a)
 {
-    const size_t quotes = t.len > 1 && t.at[0] == '"';
+    const size_t quotes = t.len > 1 && strchr("\"`[", t.at[0]) != NULL;
     char *name = dr_arena_alloc(a, t.len + 1);
     size_t len = 0;
-    for (size_t i = quotes; i < t.len - quotes; i += 1U + (t.at[i] == '"')) {
+    for (size_t i = quotes; i < t.len - quotes; i += 1U + (quotes && t.at[i] == t.at[t.len - 1])) {
         name[len++] = t.at[i];
     }
     name[len] = '\0';

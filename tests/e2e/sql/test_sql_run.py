@@ -9,10 +9,12 @@ import json
 import os
 import pathlib
 import random
+import signal
+import subprocess
 import sys
 
 import paths  # noqa: F401
-from harness import IS_LONG, KILLED, case, run_cases, serving
+from harness import DROVER, IS_LONG, KILLED, ask, case, run_cases, serving, wait_for
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb", "mysql")
@@ -183,6 +185,131 @@ def a_daemon_runs_statements_under_its_guards(site):
             site.drover(*command, sql + "DELETE FROM users WHERE id = 1", code=3)
         site.drover(*command, "UPDATE tags SET uid = 0 WHERE tid < 4; DELETE FROM tags WHERE tid > 1")
     assert site.rows("tags", columns="uid") == ["0", "2"]
+
+
+def fill(site, rows=9):
+    for name in "tuv":
+        site.fill(name, "id int PRIMARY KEY, n int", "n, 1", rows=rows)
+
+
+def counts(site, where="n = 100"):
+    return [len(site.rows(name, where)) for name in "tuv"]
+
+
+def scale(*tables):
+    return "".join(f"UPDATE {name} SET n = n * 100 WHERE id > 1;" for name in tables)
+
+
+@case("sqlite", long=ENGINES)
+def an_unfinished_file_is_not_repeated(site):
+    fill(site)
+    run(site, "-- a = b\n" + scale(*"tu"), fault="child.stored@2=kill", code=KILLED)
+    for tables in ("tu", "t", "u", "vt"):
+        assert "drover run 1" in run(site, scale(*tables), code=3)
+    run(site, "--fix\n" + scale("v"), fault="erase.after@1=kill", code=KILLED)
+    site.drover("run", "1", "--yes")
+    assert "drover run 4" in run(site, scale(*"tv"), code=3)
+    site.drover("run", "4", "--yes")
+    assert "as a whole" in site.drover("rollback", "4", "--to-step", "5", "--yes", code=3)
+    assert counts(site) == [8, 8, 8]
+    for words in (("archive", "show"), ("archive", "export")):
+        assert ".u: drover archive show 3" in site.drover(*words, "1", code=3)
+        site.drover(*words, "3")
+    site.drover("restore", "3", "--yes")
+    assert counts(site) == [8, 0, 8]
+
+
+@case("sqlite")
+def every_ending_names_the_exact_way_on(site):
+    fill(site, rows=40)
+    assert "drover run 1" in run(site, scale("v"), "--run-time", "1s", "--rate", "4")
+    site.drover("tune", "1", "--rate", "0")
+    wait_for("the rest", lambda: "is done" in site.drover("run", "1", "--yes"))
+    run(site, scale(*"tu"), "--rate", "4", fault="child.stored@1=kill", code=KILLED)
+    for end in (lambda p: p.send_signal(signal.SIGINT), lambda p: site.drover("stop", "2")):
+        before = counts(site)
+        with subprocess.Popen([DROVER, "--data", site.data, "run", "2"], stderr=subprocess.PIPE, text=True) as process:
+            wait_for("a batch", lambda: counts(site) != before)
+            end(process)
+            assert "drover run 2" in process.communicate()[1]
+    site.drover("tune", "2", "--rate", "0")
+    site.drover("run", "2", "--yes")
+    assert counts(site) == [39, 39, 39]
+
+
+@case("sqlite")
+def limits_hold_for_the_whole_file(site):
+    fill(site)
+    sql = "".join(f"UPDATE t SET n = n + 1 WHERE n = {n} AND id < 5;" for n in (1, 2, 3))
+    assert "4 rows" in run(site, sql, "--max-items", "3", code=3)
+    said = run(site, sql, "--max-items", "5", code=8)
+    assert "drover run 1" in said and "counts may change" in said
+    for limit, code, before in ((8, 8, 5), (12, 0, 8)):
+        assert site.rows("t", columns="sum(n - 1)") == [str(before)]
+        site.drover("tune", "1", "--max-items", str(limit))
+        site.drover("run", "1", "--yes", code=code)
+    assert site.rows("t", "id < 5", "n") == ["4"] * 4
+    run(site, "DELETE FROM u WHERE id < 5; DELETE FROM u WHERE id > 2", "--irreversible", code=9)
+    assert len(site.rows("u")) == 5
+
+
+@case("sqlite", long=ENGINES)
+def only_an_update_of_the_foreign_key_frees_parents(site):
+    site.fill("g", "id int PRIMARY KEY", "n", rows=9)
+    site.fill("k", "id int PRIMARY KEY, n int, gid int, FOREIGN KEY (gid) REFERENCES g (id)", "n, 0, n", rows=4)
+    sql = "UPDATE k SET n = gid WHERE id < 3; DELETE FROM g WHERE id < 3"
+    assert "--with-children" in run(site, sql, code=3) and site.rows("k", "n > 0") == []
+    run(site, "UPDATE k SET GID = NULL WHERE id < 3;" + sql)
+    assert len(site.rows("g")) == 7
+
+
+@case("sqlite", long=ENGINES)
+def a_row_without_its_partner_stays(site):
+    fill(site, rows=40)
+    is_mysql = site.dialect == "mariadb"
+    sql = "UPDATE t, ({}) x SET t.n = x.n + 99" if is_mysql else "UPDATE t SET n = x.n + 99 FROM ({}) x"
+    sql += " WHERE x.id = t.id"
+    for rest in (f"u ORDER BY {'rand' if is_mysql else 'random'}()", "t"):
+        assert "row to row" in run(site, sql.format(f"SELECT id, 1 n FROM {rest} LIMIT 6"), code=4)
+    run(site, "WITH u AS (SELECT 5) DELETE FROM t WHERE id IN u", code=4)
+    run(site, sql.format("SELECT * FROM u LIMIT 100"), fault="erase.after@1=kill", code=KILLED)
+    site.sql("DELETE FROM u WHERE id = 35;")
+    site.drover("run", "1", "--yes")
+    assert (counts(site)[0], site.rows("t", "id = 35", "n")) == (39, ["1"])
+
+
+@case("sqlite")
+def consent_roles_and_encryption_apply(site):
+    site.fill("t", "id int PRIMARY KEY, n text", "n, 'hidden-value'", rows=9)
+    before = site.rows("t")
+    key, tokens = (pathlib.Path(site.folder + end) for end in (".key", ".tokens"))
+    tokens.write_text("".join(f"{role}:{role}:{role}-0123456789abcdef\n" for role in ("read", "operate", "admin")))
+    tokens.chmod(0o600)
+    site.drover("key", "create", key)
+    update, delete = "UPDATE t SET n = 'x' WHERE id = 1;", "DELETE FROM t WHERE id = 2;"
+    with serving("--data", site.data, "--tokens", str(tokens)) as daemon:
+        def post(path, role, **job):
+            job["store"] = site.url
+            status, text = ask(daemon.port, "POST", path, {"job": job} if path == "/plans" else job,
+                               {"Authorization": f"Bearer {role}-0123456789abcdef"})
+            assert "hidden-value" not in text
+            return status
+
+        for job in ({"kind": "sql.update", "table": "t", "where": "id = 1", "set": ["n = 'x'"]},
+                    {"kind": "sql.run", "sql": update}, {"kind": "sql.run", "sql": update + delete}):
+            got = [post("/operations", "read", **job), post("/operations", "operate", **job, irreversible=True),
+                   post("/plans", "admin", **job)]
+            assert got == [403, 403, 200], (job, got)
+    for sql in (delete, delete * 2):
+        assert "--yes" in site.drover("sql", "run", "--url", site.url, sql, "--irreversible", code=3)
+    assert site.rows("t") == before
+    run(site, update + delete)
+    assert not any(b"hidden-value" in f.read_bytes() for f in pathlib.Path(site.data).rglob("*") if f.is_file())
+    moved = key.rename(site.folder + ".moved")
+    for part in "23":
+        assert "--key-file" in site.drover("archive", "show", part, code=3)
+    site.drover("rollback", "last", "--yes", "--key-file", moved)
+    assert site.rows("t") == before
 
 
 sys.exit(run_cases(open_site))

@@ -321,7 +321,9 @@ static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
                                  const struct dr_rollback_wish *wish, struct dr_err *err)
 {
     int64_t is_back = 0;
-    if (wish != NULL && wish->to_step != 0 && (op->has_children || op->parent_id != 0)) {
+    /* An update's position is in its archive, so a step that was undone cannot start again. */
+    if (wish != NULL && wish->to_step != 0 &&
+        (op->has_children || op->parent_id != 0 || strcmp(op->kind, "sql.update") == 0)) {
         return refuse(op, "can only be rolled back as a whole", err);
     }
     if (op->parent_id == 0) {

@@ -29,7 +29,7 @@ struct run {
     struct dr_sql_run_reader reader;
     json_t *statements; /* [{"line", "sql"}]; a preview adds "job" and "rows" */
     json_t *current;    /* one of them */
-    json_t *changed;    /* the tables of earlier statements, as keys */
+    json_t *changed;    /* by earlier statements: {TABLE: "set columns", or true after a DELETE} */
 };
 
 /* Runs a statement in the client's form. Returns its first value, or NULL. */
@@ -63,12 +63,14 @@ static enum dr_code check_children(struct run *run, const struct dr_sql_run_stat
                                    const struct dr_sql_foreign_key *k, struct dr_err *err)
 {
     const char *own = "", *other = "";
+    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
+    bool may_be_gone = dr_json_get_flag(run->changed, child);
     for (uint32_t i = 0; i < k->columns.count; i++) {
         own = dr_sql_format(&run->x, "%s,%s", own, quote(run, k->parent_column[i]));
         other = dr_sql_format(&run->x, "%s,%s", other, quote(run, k->child_column[i]));
+        may_be_gone |= dr_sql_has_name(dr_json_get_string(run->changed, child), k->child_column[i]);
     }
-    const char *child = k->root_table != NULL ? k->root_table : k->child_table;
-    if (*own == '\0' || !k->is_readable || k->is_implied || json_object_get(run->changed, child) ||
+    if (*own == '\0' || !k->is_readable || k->is_implied || may_be_gone ||
         ASK(run,
             "SELECT sum(1) FROM %s WHERE %s AND (%s) IN "
             "(SELECT %s FROM %s.%s WHERE (%s) IS NOT TRUE)",
@@ -211,15 +213,28 @@ static enum dr_code check_statement(struct run *run, json_t *job, struct dr_err 
     const enum dr_code rc = made == DR_OK ? preview(run, job, err) : made;
     const char *table, *where = dr_json_get_text(job, "where");
     json_t *unused;
-    bool may_pass = false;
+    bool depends = false;
     DR_TRY(where == NULL ? rc : run->x.rc);
     json_object_foreach(run->changed, table, unused)
     {
-        may_pass |= (err->consent == DR_CONSENT_CHILDREN && made == DR_OK) ||
-                    (err->consent == DR_CONSENT_NONE &&
-                     dr_sql_has_name(dr_json_get_text(run->current, "sql"), table));
+        depends |= dr_sql_has_name(dr_json_get_text(run->current, "sql"), table);
     }
-    (void)json_object_set_new(run->changed, dr_json_get_text(job, "table"), json_true());
+    const bool may_pass = err->consent == DR_CONSENT_CHILDREN
+                              ? made == DR_OK && json_object_size(run->changed) > 0
+                              : err->consent == DR_CONSENT_NONE && depends;
+    if (depends) {
+        dr_warn(run->request->warnings, DR_WARN_NOT_CHECKED,
+                "later statements read what earlier ones change, so their counts may change");
+    }
+    table = dr_json_get_text(job, "table");
+    const json_t *set = json_object_get(job, "set");
+    for (size_t i = 0; i < json_array_size(set) && !dr_json_get_flag(run->changed, table); i++) {
+        const char *text = json_string_value(json_array_get(set, i));
+        json_t *columns = json_sprintf("%s %.*s", dr_json_get_string(run->changed, table),
+                                       (int)strcspn(text, "="), text);
+        DR_TRY(dr_json_set(run->changed, table, columns, err));
+    }
+    DR_TRY(set == NULL ? dr_json_set(run->changed, table, json_true(), err) : DR_OK);
     if (rc == DR_OK || !may_pass) {
         return rc;
     }
@@ -277,6 +292,7 @@ static enum dr_code locate(struct dr_request *r, const struct dr_context *contex
     run->reader = (struct dr_sql_run_reader){
         {.dialect = info->dialect, info->is_mysql}, r->arena, accepts, run};
     run->statements = json_array();
+    r->why_alone = "these statements could change its rows a second time";
     if (info->dialect == DR_SQL_MARIADB) {
         run->reader.reading.sql_mode = dr_sql_string(&run->x, "SELECT @@global.sql_mode");
     }
@@ -298,26 +314,35 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
 {
     const struct run *run = p->request->details;
     uint64_t rows = 0;
+    json_t *changes = json_object();
+    p->facts = json_pack("{s:o}", "changes", changes);
     for (uint32_t i = 0; i < json_array_size(run->statements); i++) {
         const json_t *statement = json_array_get(run->statements, i);
         DR_AUTO(json) json_t *job = job_of(p->request, statement);
-        /* These two guards have seen the preview, and must not stop a file half way. */
-        (void)json_object_update_new(job, json_pack("{s:b, s:b, s:{s:I}}", "allow_scan", 1,
-                                                    "whole_collection", 1, "tuning", "max_items",
-                                                    (json_int_t)p->request->tuning.max_items));
+        json_t *made = json_object_get(statement, "job");
+        const char *table = dr_plan_text(p, "%s.%s", dr_json_get_text(made, "database"),
+                                         dr_json_get_text(made, "table"));
+        DR_TRY(dr_json_set(changes, table, json_true(), err));
+        /* These guards have seen the preview, and stop a file half way only if it has no undo. */
+        const bool allows_all = p->request->whole_collection || !p->request->irreversible;
+        (void)json_object_update_new(job, json_pack("{s:b, s:b, s:i, s:{}}", "allow_scan", 1,
+                                                    "whole_collection", allows_all, "max_items", 0,
+                                                    "tuning"));
         const struct dr_child child = {
             "main", dr_plan_text(p, "line %d", (int)dr_json_get_integer(statement, "line")), i,
             .job = job, .estimated = dr_json_get_count(statement, "rows")};
         (void)dr_plan_add_child(p, &child);
         dr_plan_add_scope(p, child.title, "%s selected now by %s",
                           dr_plan_count_text(p, child.estimated),
-                          dr_plan_json_text(p, json_incref(json_object_get(statement, "job"))));
+                          dr_plan_json_text(p, json_incref(made)));
         rows += child.estimated;
     }
     p->is_told_by_scope = true;
     return p->request->tuning.max_items == 0 || rows <= p->request->tuning.max_items
                ? DR_OK
-               : dr_fail(err, DR_REFUSED, "more rows are selected than \"max_items\" allows");
+               : dr_fail(err, DR_REFUSED, "%s rows are selected, but \"max_items\" allows %s",
+                         dr_plan_count_text(p, rows),
+                         dr_plan_count_text(p, p->request->tuning.max_items));
 }
 
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)

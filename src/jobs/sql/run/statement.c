@@ -18,6 +18,7 @@
 
 #define JOINS ", join straight_join inner cross left right full natural outer"
 #define CLAUSES "where group having window order limit union except intersect returning set"
+#define CHANCE "random rand randomblob gen_random_uuid uuid_generate_v4 tablesample"
 #define FORMAT(p, ...) dr_arena_printf((p)->reader->arena, __VA_ARGS__)
 
 enum { DEPTH_MAX = 200, SOURCES_MAX = 64 };
@@ -82,13 +83,10 @@ static long find(const struct parser *p, long i, long upto, const char *words)
 
 static const char *name_at(const struct parser *p, long i)
 {
-    const struct dr_sql_token t = token_at(p, i)->raw;
-    const size_t quotes = t.len > 1 && strchr("\"`[", *t.at) != NULL;
-    char *name = dr_arena_alloc(p->reader->arena, t.len + 1), *end = name;
-    for (size_t k = quotes; k < t.len - quotes; k += 1U + (quotes && t.at[k] == t.at[t.len - 1])) {
-        *end++ = (char)(p->is_postgres && !quotes ? tolower((unsigned char)t.at[k]) : t.at[k]);
+    char *name = dr_sql_token_name(token_at(p, i)->raw, p->reader->arena);
+    for (char *c = name; p->is_postgres && *token_at(p, i)->raw.at != '"' && *c != '\0'; c++) {
+        *c = (char)tolower((unsigned char)*c);
     }
-    *end = '\0';
     return name;
 }
 
@@ -236,6 +234,10 @@ static void rename_all(struct parser *p)
         } else if (is_at(p, i + 1, ".") && !p->at[i].is_table && new_name(p, i) != NULL) {
             p->at[i].text = new_name(p, i);
         }
+        refuse_if(p,
+                  p->verb > 0 && p->reader->reading.dialect == DR_SQL_SQLITE && is_at(p, i, "in") &&
+                      !is_at(p, i + 1, "("),
+                  "after WITH, write IN (SELECT * FROM name)");
         const char *nested = i < p->verb ? "insert update delete merge" : "with table";
         refuse_if(p, p->verb > 0 && is_at(p, i, "(") && is_at(p, i + 1, nested),
                   "a statement can have one WITH, which only reads and is read by SELECT");
@@ -400,8 +402,10 @@ static void read_clauses(struct parser *p, long where)
     }
     refuse_if(p, is_at(p, i, p->is_mysql ? "ignore" : "or"),
               "batches cannot skip or replace rows on a conflict; leave out IGNORE or OR");
-    refuse_if(p, find(p, i, p->count, "limit order") < p->count,
-              "batches cannot keep LIMIT or ORDER BY; choose the keys in a subquery");
+    refuse_if(p, find(p, i, p->count, "limit") < p->count,
+              "batches cannot keep LIMIT; choose the keys in a subquery");
+    refuse_if(p, find(p, i, p->count, "order") < p->count,
+              "batches follow the table's key; leave out ORDER BY");
     refuse_if(p, find(p, i, p->count, "returning") < p->count,
               "leave out RETURNING; drover archive show lists the rows afterwards");
     refuse_if(p, is_at(p, where + 1, "current") && is_at(p, where + 2, "of"),
@@ -445,11 +449,7 @@ static void rewrite(struct parser *p, long where)
     add_terms(p, where + 1, p->count);
     const char *joined = p->joined.len > 0 ? p->joined.data + strlen(" AND ") : DR_SQL_EVERY_ROW;
     const char *partners = FORMAT(p, "%s WHERE %s", tables, joined);
-    const char *exists =
-        FORMAT(p, "EXISTS (SELECT 1 FROM %s%s)", partners, dr_str_text(&p->changing));
     out->own = p->own.len > 0 ? FORMAT(p, "%s", p->own.data + strlen(" AND ")) : DR_SQL_EVERY_ROW;
-    out->where = p->own.len > 0 ? FORMAT(p, "%s AND %s", out->own, exists) : exists;
-    out->where = is_join ? out->where : out->own;
     out->partners = is_join ? partners : NULL;
     out->join = FORMAT(p, "%s%s%s WHERE %s AND %s", first, p->is_mysql ? " " : ", ", rest, out->own,
                        joined);
@@ -460,10 +460,23 @@ static void rewrite(struct parser *p, long where)
             write_assignment(p, a, partners);
         }
     }
-    out->is_grouped = dr_sql_scan_find(p->reader->reading.dialect, tables, "group distinct over");
-    if (p->is_postgres && out->is_grouped && json_array_size(out->values) > 0) {
-        out->where = FORMAT(p, "%s IS TRUE", out->where); /* a semi-join would compute all groups */
+    const enum dr_dialect dialect = p->reader->reading.dialect;
+    const bool looks_up = json_array_size(out->values) > 0;
+    const bool is_any =
+        strcasestr(partners, "uuid()") ||
+        (p->reads_itself && dr_sql_has_name(tables, "limit") && !dr_sql_has_name(tables, "order"));
+    refuse_if(p, looks_up && (is_any || dr_sql_scan_find(dialect, partners, CHANCE)),
+              "the partners could differ from row to row; select them into a table first");
+    out->is_grouped = dr_sql_scan_find(dialect, tables, "group distinct over");
+    if (looks_up) { /* without IS TRUE, a semi-join would compute all groups */
+        dr_str_addf(&p->own, " AND EXISTS (SELECT " DR_SQL_PARTNER " FROM %s)%s", partners,
+                    p->is_postgres && out->is_grouped ? " IS TRUE" : "");
     }
+    if (is_join && (!looks_up || p->changing.len > 0)) {
+        dr_str_addf(&p->own, " AND EXISTS (SELECT 1 FROM %s%s)", partners,
+                    dr_str_text(&p->changing));
+    }
+    out->where = is_join ? FORMAT(p, "%s", p->own.data + strlen(" AND ")) : out->own;
     dr_str_fini(&p->own);
     dr_str_fini(&p->joined);
     dr_str_fini(&p->changing);
@@ -516,7 +529,9 @@ enum dr_code dr_sql_run_split(const struct dr_sql_run_reader *r, const char *tex
             json_t *sql = json_stringn(text, (size_t)(t.at - text));
             DR_TRY(dr_json_add(list, json_pack("{s:i, s:o}", "line", line, "sql", sql), err));
         } else if (*first.at != ';') {
-            return dr_fail(err, DR_INPUT, "line %d: only DELETE and UPDATE can be run, not %.*s",
+            return dr_fail(err, DR_INPUT,
+                           "line %d: only DELETE and UPDATE can be run, not %.*s; remove it "
+                           "(drover sets its own timeouts, and the URL names the database)",
                            line, (int)first.len, first.at);
         }
     }
