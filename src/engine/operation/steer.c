@@ -132,6 +132,15 @@ enum dr_code dr_child_ids(struct dr_queue *q, int64_t parent_id, json_t *ids, st
     return dr_each_child(q, parent_id, add_id, ids, err);
 }
 
+enum dr_code dr_op_refuse_parts(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
+{
+    DR_AUTO(str) struct dr_str list = {0};
+    for (struct dr_op p = {0}; dr_queue_next_child(q, op->id, 0, p.id, &p, err) == DR_OK && p.id;) {
+        dr_str_addf(&list, "; %s: drover archive show %lld", p.target, (long long)p.id);
+    }
+    return dr_fail(err, DR_REFUSED, "show, export or restore each part%s", dr_str_text(&list));
+}
+
 enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err)
 {
     return op->has_children

@@ -37,12 +37,6 @@ enum dr_code dr_job_read_summary(struct dr_queue *q, int64_t op_id, json_t **out
     return parse_stored("stored summary", text, out, err);
 }
 
-static enum dr_code name_part(void *text, const struct dr_op *part, struct dr_err *err)
-{
-    dr_str_addf(text, "; %s: drover archive show %" PRId64, part->target, part->id);
-    return DR_OK;
-}
-
 enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, struct dr_rows **out,
                                 struct dr_err *err)
 {
@@ -56,11 +50,7 @@ enum dr_code dr_look_open_whole(struct dr_queue *q, const struct dr_op *op, stru
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " was irreversible, and kept no archive", op->id);
     }
-    DR_AUTO(str) struct dr_str parts = {0};
-    if (op->has_children) {
-        DR_TRY(dr_each_child(q, op->id, name_part, &parts, err));
-        return dr_fail(err, DR_REFUSED, "show, export or restore each part%s", dr_str_text(&parts));
-    }
+    DR_TRY(op->has_children ? dr_op_refuse_parts(q, op, err) : DR_OK);
     DR_TRY(dr_inventory_take(q, op, &v, err));
     DR_TRY(dr_rows_open(&v.place, &v.expected, out, err));
     dr_rows_name_store(*out, op->store_url);

@@ -7,6 +7,7 @@
 
 #include "engine/address/address.h"
 #include "engine/operation/show.h"
+#include "engine/operation/steer.h"
 #include "engine/request/parse.h"
 #include "engine/undo/shard.h"
 
@@ -97,7 +98,7 @@ bool restore_reveals_rows(const struct dr_request *r)
 
 static enum dr_code check_source(struct dr_queue *q, const struct dr_op *op, struct dr_err *err)
 {
-    DR_TRY(restore_check_archive(op, err));
+    DR_TRY(op->has_children ? dr_op_refuse_parts(q, op, err) : restore_check_archive(op, err));
     if (dr_show_is_interrupted(q, op)) {
         return dr_fail(err, DR_REFUSED,
                        "operation %" PRId64 " is interrupted; finish it first: drover %s %" PRId64,

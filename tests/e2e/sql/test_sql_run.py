@@ -212,10 +212,9 @@ def an_unfinished_file_is_not_repeated(site):
     site.drover("run", "4", "--yes")
     assert "as a whole" in site.drover("rollback", "4", "--to-step", "5", "--yes", code=3)
     assert counts(site) == [8, 8, 8]
-    for words in (("archive", "show"), ("archive", "export")):
+    for words in (("archive", "show"), ("archive", "export"), ("restore", "--yes")):
         assert ".u: drover archive show 3" in site.drover(*words, "1", code=3)
         site.drover(*words, "3")
-    site.drover("restore", "3", "--yes")
     assert counts(site) == [8, 0, 8]
 
 
@@ -295,11 +294,16 @@ def consent_roles_and_encryption_apply(site):
             assert "hidden-value" not in text
             return status
 
-        for job in ({"kind": "sql.update", "table": "t", "where": "id = 1", "set": ["n = 'x'"]},
-                    {"kind": "sql.run", "sql": update}, {"kind": "sql.run", "sql": update + delete}):
+        for job in ({"kind": "sql.purge", "table": "t", "where": "id = 2"},
+                    {"kind": "sql.run", "sql": delete}, {"kind": "sql.run", "sql": delete * 2}):
             got = [post("/operations", "read", **job), post("/operations", "operate", **job, irreversible=True),
                    post("/plans", "admin", **job)]
             assert got == [403, 403, 200], (job, got)
+        assert [post("/plans", "admin", kind="sql.run", sql=update * n) for n in (1, 2)] == [200, 200]
+    policies = pathlib.Path(site.folder + ".yaml")  # statements offer no way around a policy's approval
+    policy = {"schedule": "0 3 * * *", "kind": "sql.run", "store": site.url, "sql": delete}
+    policies.write_text(json.dumps({"policies": {"p": policy}}))
+    assert "kind" in site.drover("policy", "run", "p", "--policies", policies, "--yes", code=4)
     for sql in (delete, delete * 2):
         assert "--yes" in site.drover("sql", "run", "--url", site.url, sql, "--irreversible", code=3)
     assert site.rows("t") == before
