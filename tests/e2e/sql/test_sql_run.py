@@ -206,7 +206,7 @@ def an_unfinished_file_is_not_repeated(site):
     run(site, "-- a = b\n" + scale(*"tu"), fault="child.stored@2=kill", code=KILLED)
     for tables in ("tu", "t", "u", "vt"):
         assert "drover run 1" in run(site, scale(*tables), code=3)
-    run(site, "--fix\n" + scale("v"), fault="erase.after@1=kill", code=KILLED)
+    run(site, "--\n" + scale("v"), fault="erase.after@1=kill", code=KILLED)
     site.drover("run", "1", "--yes")
     assert "drover run 4" in run(site, scale(*"tv"), code=3)
     site.drover("run", "4", "--yes")
