@@ -24,6 +24,18 @@ void dr_str_add_hex(struct dr_str *out, const void *data, size_t bytes)
     }
 }
 
+bool dr_hex_read(const char *digits, size_t bytes, uint8_t *out)
+{
+    for (size_t i = 0; i < bytes; i++) {
+        const int high = dr_hex_value(digits[2 * i]), low = dr_hex_value(digits[2 * i + 1]);
+        if (high < 0 || low < 0) {
+            return false;
+        }
+        out[i] = (uint8_t)(high << 4 | low);
+    }
+    return true;
+}
+
 bool dr_uuid_parse(const char *text, size_t length, uint8_t out[DR_UUID_BYTES])
 {
     if (length != UUID_DIGITS && length != UUID_TEXT_BYTES) {
@@ -31,15 +43,9 @@ bool dr_uuid_parse(const char *text, size_t length, uint8_t out[DR_UUID_BYTES])
     }
     for (unsigned i = 0; i < DR_UUID_BYTES; i++, text += 2) {
         const bool wants_hyphen = length == UUID_TEXT_BYTES && i >= 4 && i <= 10 && i % 2 == 0;
-        if (wants_hyphen && *text++ != '-') {
+        if ((wants_hyphen && *text++ != '-') || !dr_hex_read(text, 1, &out[i])) {
             return false;
         }
-        const int high = dr_hex_value(text[0]);
-        const int low = dr_hex_value(text[1]);
-        if (high < 0 || low < 0) {
-            return false;
-        }
-        out[i] = (uint8_t)(high << 4 | low);
     }
     return true;
 }

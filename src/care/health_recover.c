@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "care/health_private.h"
 #include "engine/custody/custody.h"
+#include "engine/queue/outcome.h"
 #include "engine/secrecy/secrecy.h"
 #include "tables/health/manticore.h"
 
@@ -66,7 +67,7 @@ static enum dr_code put_back(struct recovery *v, const struct dr_step *s, struct
     /* Write the audit entry first, so that a crash can lose a try but never add one. */
     (void)snprintf(note, sizeof note, "recovery: step %" PRId64 " put back", s->id);
     DR_TRY(dr_queue_audit_event(v->queue, s->op_id, v->by, note, &retry, err));
-    if (dr_queue_redrive(v->queue, s->op_id, s->id, v->by, &count, &failure) != DR_OK) {
+    if (dr_queue_retry(v->queue, s->op_id, s->id, NULL, v->by, &count, &failure) != DR_OK) {
         return fail(v, what, failure.msg, err);
     }
     return count == 0 ? DR_OK : dr_json_add(v->recovered, json_string(what), err);

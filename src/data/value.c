@@ -165,17 +165,9 @@ static enum dr_code bytes_from_hex(const json_t *j, const char *key, struct dr_a
 {
     size_t length = json_string_length(j);
     const char *hex = json_string_value(j);
-    if (hex == NULL || length % 2 != 0) {
+    uint8_t *data = dr_arena_alloc(a, length / 2 + 1);
+    if (hex == NULL || length % 2 != 0 || !dr_hex_read(hex, length / 2, data)) {
         return dr_fail(err, DR_INPUT, "\"%s\" takes a text of hex digit pairs", key);
-    }
-    unsigned char *data = dr_arena_alloc(a, length / 2 + 1);
-    for (size_t i = 0; i < length / 2; i++) {
-        int high = dr_hex_value(hex[2 * i]);
-        int low = dr_hex_value(hex[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            return dr_fail(err, DR_INPUT, "\"%s\" takes hex digits only", key);
-        }
-        data[i] = (unsigned char)(high << 4 | low);
     }
     out->data = data;
     out->len = length / 2;

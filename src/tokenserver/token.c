@@ -93,40 +93,15 @@ void dr_token_free_secret(char *text)
     }
 }
 
-/* *bytes_out is allocated even for an empty text. */
-static enum dr_code read_hex(const char *hex, uint8_t **bytes_out, size_t *count_out,
-                             struct dr_err *err)
-{
-    *bytes_out = NULL;
-    size_t digits = strlen(hex);
-    if (digits % 2 != 0) {
-        return dr_fail(err, DR_INPUT, "client_state has %zu hex digits; they must come in pairs",
-                       digits);
-    }
-    uint8_t *bytes = dr_malloc(digits / 2 + 1);
-    for (size_t i = 0; i < digits / 2; i++) {
-        int high = dr_hex_value(hex[2 * i]);
-        int low = dr_hex_value(hex[2 * i + 1]);
-        if (high < 0 || low < 0) {
-            dr_free(bytes);
-            return dr_fail(err, DR_INPUT, "client_state is not hexadecimal at character %zu",
-                           2 * i + 1);
-        }
-        bytes[i] = (uint8_t)(high * 16 + low);
-    }
-    *bytes_out = bytes;
-    *count_out = digits / 2;
-    return DR_OK;
-}
-
 enum dr_code dr_token_key_id(const struct dr_token_user *u, char **out, struct dr_err *err)
 {
     *out = NULL;
-    DR_AUTO(free) uint8_t *state = NULL;
-    DR_AUTO(free) char *encoded = NULL;
-    size_t bytes = 0;
-    DR_TRY(read_hex(u->client_state, &state, &bytes, err));
-    encoded = dr_token_base64(state, bytes, true, false);
+    const size_t digits = strlen(u->client_state);
+    DR_AUTO(free) uint8_t *state = dr_malloc(digits / 2 + 1);
+    if (digits % 2 != 0 || !dr_hex_read(u->client_state, digits / 2, state)) {
+        return dr_fail(err, DR_INPUT, "client_state must be pairs of hex digits");
+    }
+    DR_AUTO(free) char *encoded = dr_token_base64(state, digits / 2, true, false);
     /* The Python script has "keys_changed_at or generation", so a zero counts as absent. */
     bool is_changed = u->has_keys_changed_at && u->keys_changed_at != 0;
     long long stamp = is_changed ? u->keys_changed_at : u->generation;

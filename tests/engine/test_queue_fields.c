@@ -8,6 +8,7 @@
 #include "base/json_scan.h"
 #include "engine/operation/explain.h"
 #include "engine/operation/show.h"
+#include "engine/queue/outcome.h"
 #include "engine/queue_old.h"
 
 /* wording: stored by 0.2.0 */
@@ -390,7 +391,7 @@ static void answers_give_the_code_of_a_failing_step(void **state)
     assert_string_equal(name_at(shown, "last_error_code"), "CORRUPT");
     json_decref(shown);
 
-    OK(r, dr_queue_redrive(r->q, op, 0, "ann", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, op, 0, NULL, "ann", &count, &r->err));
     assert_int_equal(run_all(r), 1);
     expect_cause(r, op, "null null null");
     assert_int_equal(step_of(r, op, 1).last_error_code, DR_OK);

@@ -4,6 +4,8 @@
  * tuning, waiting reasons, versions, retention. */
 #include "engine/queue_help.h"
 
+#include "engine/queue/outcome.h"
+
 /* --- archive, cleanup, audit ------------------------------------------------------------------ */
 
 static void an_expired_archive_refuses_rollback(void **state)
@@ -142,7 +144,7 @@ static void the_audit_knows_who_did_what(void **state)
     wish(r, id, DR_WISH_RUN);
     run_step(r, id, 1, DR_OUT_QUARANTINE);
     OK(r, dr_queue_tune(r->q, id, "{\"per_node\":3}", 1, "eve", &r->err));
-    OK(r, dr_queue_redrive(r->q, id, 0, "bob", &redriven, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob", &redriven, &r->err));
     wish(r, id, DR_WISH_STOP);
     refuse_wish(r, id, DR_WISH_PAUSE, "pause"); /* what was refused did not happen */
     OK(r, dr_queue_archive_expire(r->q, id, "bob", &r->err));

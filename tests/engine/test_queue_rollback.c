@@ -4,6 +4,8 @@
  * and what is remembered of it. */
 #include "engine/queue_help.h"
 
+#include "engine/queue/outcome.h"
+
 static enum dr_code rollback_to(struct rig *r, int64_t op, int64_t step, const char *reason)
 {
     const struct dr_rollback_wish wish = {.to_step = step, .by = "ann", .reason = reason};
@@ -99,7 +101,7 @@ static void a_failed_undo_blocks_says_what_and_goes_on_when_put_back(void **stat
     assert_has(run.first_error, "it broke");
     assert_int_equal(numbers(r).rollbacks_failed, 1);
     assert_int_equal(numbers(r).steps_undo_failed, 1);
-    OK(r, dr_queue_redrive(r->q, op, 0, "ann", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, op, 0, NULL, "ann", &count, &r->err));
     assert_int_equal(count, 1);
     run_step(r, op, 2, DR_OUT_DONE);
     expect_op(r, op, DR_O_ROLLED_BACK);

@@ -6,6 +6,8 @@
  * prints the seed; DROVER_TEST_SEED=n runs that one again. */
 #include "engine/queue_help.h"
 
+#include "engine/queue/outcome.h"
+
 enum { OPS = 3, STEPS = 9, HELD = 8, EVENTS = 400, ROUNDS = 6 };
 
 struct model_step {
@@ -459,7 +461,7 @@ static void redrive_one(struct sim *s, int n)
     if (expected > 0) {
         settle(o);
     }
-    OK(s->r, dr_queue_redrive(s->r->q, o->id, 0, "bob", &count, &s->r->err));
+    OK(s->r, dr_queue_retry(s->r->q, o->id, 0, NULL, "bob", &count, &s->r->err));
     expect(s, count == expected, "the number of redriven steps", n, -1);
 }
 

@@ -3,6 +3,8 @@
 /* The promises of queue/ about wishes, rollback and quarantine. */
 #include "engine/queue_help.h"
 
+#include "engine/queue/outcome.h"
+
 /* --- every wish in every state ---------------------------------------------------------------- */
 
 struct scene {
@@ -316,7 +318,7 @@ static void undo_waits_for_the_step_it_names(void **state)
     assert_int_equal(step_of(r, id, 3).waits_for_step, step_of(r, id, 1).id);
     expect_step(r, id, 1, DR_S_UNDO_FAILED);
     uint64_t count = 0;
-    OK(r, dr_queue_redrive(r->q, id, 0, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     expect_can_move(r, id, true);
     run_step(r, id, 1, DR_OUT_DONE);
@@ -560,17 +562,17 @@ static void a_quarantined_step_blocks_what_needs_it_and_says_so(void **state)
     assert_int_equal(step_of(r, id, 5).waits_for_stage, 1);
     assert_has(step_of(r, id, 2).waits_because, "quarantine");
     assert_has(step_of(r, id, 5).waits_because, "quarantine");
-    OK(r, dr_queue_redrive(r->q, id, step_of(r, id, 3).id, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 3).id, NULL, "bob@host", &count, &r->err));
     assert_int_equal(count, 0); /* that one is well */
-    OK(r, dr_queue_redrive(r->q, id, step_of(r, id, 4).id, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, step_of(r, id, 4).id, NULL, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(step_of(r, id, 4).tries, 0); /* a person has looked: it starts anew */
     run_step(r, id, 4, DR_OUT_DONE);
-    OK(r, dr_queue_redrive(r->q, id, 0, "bob@host", &count, &r->err));
+    OK(r, dr_queue_retry(r->q, id, 0, NULL, "bob@host", &count, &r->err));
     assert_int_equal(count, 1);
     assert_int_equal(run_all(r), 3);
     expect_op(r, id, DR_O_DONE);
-    assert_int_equal(dr_queue_redrive(r->q, 99, 0, "bob@host", &count, &r->err), DR_NOT_FOUND);
+    assert_int_equal(dr_queue_retry(r->q, 99, 0, NULL, "bob@host", &count, &r->err), DR_NOT_FOUND);
     expect_counts_agree(r);
     free_rig(r);
 }
@@ -582,7 +584,7 @@ static void redriving_a_stopped_operation_does_not_make_it_done(void **state)
     uint64_t count = 0;
     make_blocked(&s);
     wish(s.r, s.op, DR_WISH_STOP);
-    OK(s.r, dr_queue_redrive(s.r->q, s.op, 0, "bob@host", &count, &s.r->err));
+    OK(s.r, dr_queue_retry(s.r->q, s.op, 0, NULL, "bob@host", &count, &s.r->err));
     assert_int_equal(count, 1);
     expect_op(s.r, s.op, DR_O_STOPPED);
     expect_no_lease(s.r);

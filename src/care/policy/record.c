@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "care/policy/policy_private.h"
+#include "engine/queue/outcome.h"
 
 enum dr_code dr_policy_change(struct dr_queue *q, const char *name, int64_t *run_id,
                               enum dr_code (*change)(void *arg, struct dr_policy_change *c,
@@ -93,8 +94,8 @@ enum dr_code dr_policy_end_outage(struct dr_queue *q, int64_t op_id, bool *is_en
         return rc == DR_REFUSED ? DR_OK : rc; /* somebody has ended it since */
     }
     *is_ended = true;
-    return dr_queue_redrive(q, op_id, 0, DR_BY_GUARD, &(uint64_t){0},
-                            err); /* empties the quarantine */
+    return dr_queue_retry(q, op_id, 0, NULL, DR_BY_GUARD, &(uint64_t){0},
+                          err); /* empties the quarantine */
 }
 
 /* --- settling --------------------------------------------------------------------------------- */

@@ -13,7 +13,7 @@ enum dr_hold_event {
     DR_HOLD_KEPT,    /* nothing is lost so far, but other steps are still at work */
     DR_HOLD_SHRUNK,  /* a retry of that step turns it into DR_HOLD_AFTER */
     DR_HOLD_FAILURE, /* of a count */
-    DR_HOLD_RETRIED, /* written by dr_queue_redrive */
+    DR_HOLD_RETRIED, /* written by dr_queue_retry */
 };
 
 struct dr_hold_record {

@@ -476,9 +476,6 @@ DR_MUST enum dr_code dr_queue_can_move(struct dr_queue *q, int64_t op_id, bool *
 DR_MUST enum dr_code dr_queue_is_idle(struct dr_queue *q, bool *idle_out, struct dr_err *err);
 
 /* --- quarantine, cleanup, archive, audit, retention ------------------------------------------- */
-/* Put quarantined steps of an operation back (step_id 0: all of them). */
-DR_MUST enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id,
-                                      const char *by, uint64_t *count_out, struct dr_err *err);
 struct dr_cleanup {
     int64_t id, op_id, step_id;
     char node[DR_NAME_BYTES];

@@ -130,13 +130,11 @@ static enum dr_code read_position(struct dr_step_run *run, struct dr_archive_rea
     DR_TRY(dr_step_load_frame(reader, n - 1, run->env->batch, err));
     DR_AUTO(json) json_t *schema = json_loads(run->env->batch->schema, 0, NULL);
     const char *hex = dr_json_get_text(schema, "cursor");
-    if (hex == NULL || strlen(hex) % 2 != 0 || strlen(hex) / 2 > DR_CURSOR_BYTES_MAX) {
+    if (hex == NULL || strlen(hex) % 2 != 0 || strlen(hex) / 2 > DR_CURSOR_BYTES_MAX ||
+        !dr_hex_read(hex, strlen(hex) / 2, run->cursor.data)) {
         return dr_fail(err, DR_CORRUPT, "frame %" PRIu64 " has no position", n - 1);
     }
-    for (; *hex != '\0'; hex += 2) {
-        run->cursor.data[run->cursor.len++] =
-            (uint8_t)(dr_hex_value(hex[0]) * 16 + dr_hex_value(hex[1]));
-    }
+    run->cursor.len = (uint32_t)(strlen(hex) / 2);
     run->slices.at = (uint64_t)dr_json_get_integer(schema, "slice");
     if (run->server == NULL) {
         run->server = dr_arena_strdup(run->arena, dr_json_get_string(schema, "server"));

@@ -540,7 +540,6 @@ const struct dr_runner subject_runner = {
     .name = SUBJECT_RUNNER,
     .obeys_legal_holds = true,
     .open = dr_child_open,
-    .close = dr_free,
     .survey = survey,
     .batch = run_batch,
 };

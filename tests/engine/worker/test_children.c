@@ -6,6 +6,7 @@
 #include "engine/operation/steer.h"
 #include "engine/plan/builder.h"
 #include "engine/queue/children.h"
+#include "engine/queue/outcome.h"
 #include "engine/rollback/rollback.h"
 #include "engine/undo/conflicts.h"
 #include "engine/worker/pool_help.h"
@@ -226,7 +227,7 @@ static void test_a_blocked_child_blocks_only_later_stages(void **state)
     expect_status(f.b, f.op, DR_O_BLOCKED);
     assert_int_equal(rows_now(&f.bed[1]), 0);
     assert_int_equal(rows_now(&f.bed[2]), ROWS);
-    MUST(f.b, dr_queue_redrive(f.b->q, f.op, 0, "tester", &count, &f.b->err));
+    MUST(f.b, dr_queue_retry(f.b->q, f.op, 0, NULL, "tester", &count, &f.b->err));
     run_op(f.b, f.op);
     expect_all_gone(&f);
     free_family(&f);
@@ -239,7 +240,7 @@ static void test_retrying_a_child_frees_its_parent(void **state)
     (void)state;
     make_family(&f, (struct part[]){{.rules = "erase=denied@1+1"}, {.stage = 0}, {.stage = 1}});
     run_op(f.b, f.op);
-    MUST(f.b, dr_queue_redrive(f.b->q, child_of(&f, 0).id, 0, "tester", &count, &f.b->err));
+    MUST(f.b, dr_queue_retry(f.b->q, child_of(&f, 0).id, 0, NULL, "tester", &count, &f.b->err));
     run_op(f.b, f.op);
     expect_all_gone(&f);
     free_family(&f);

@@ -4,6 +4,8 @@
  * aside with its reason, and whatever goes wrong, rows and counts stay right. */
 #include "engine/worker/pool_help.h"
 
+#include "engine/queue/outcome.h"
+
 /* --- what heals ----------------------------------------------------------------------------------
  */
 
@@ -84,7 +86,7 @@ static void test_a_permanent_failure_sets_one_step_aside_and_the_others_finish(v
     assert_int_equal(op_now(&b, op).count[DR_S_PROCESSED], 7);
     assert_int_equal(op_now(&b, op).items_done, 140);
     assert_int_equal(rows_now(&b), 20);
-    MUST(&b, dr_queue_redrive(b.q, op, 0, "tester@here", &count, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "tester@here", &count, &b.err));
     assert_int_equal(count, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);
@@ -175,7 +177,7 @@ static void test_a_rollback_that_fails_is_set_aside_and_can_be_redriven(void **s
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLBACK_BLOCKED);
     assert_int_equal(rows_now(&b), 75);
-    MUST(&b, dr_queue_redrive(b.q, op, 0, "tester@here", &count, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "tester@here", &count, &b.err));
     assert_int_equal(count, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_ROLLED_BACK);
@@ -275,7 +277,7 @@ static void test_a_step_over_which_workers_die_is_set_aside(void **state)
     assert_int_equal(steps_now(&b, op, DR_S_FAILED, s, 1), 1);
     assert_int_equal(s[0].last_error_code, DR_CONFLICT);
     assert_has(s[0].last_error, "3");
-    MUST(&b, dr_queue_redrive(b.q, op, 0, "test", &back, &b.err));
+    MUST(&b, dr_queue_retry(b.q, op, 0, NULL, "test", &back, &b.err));
     assert_int_equal(back, 1);
     run_op(&b, op);
     expect_status(&b, op, DR_O_DONE);

@@ -112,12 +112,6 @@ static enum dr_code run_redrive(struct dr_queue *q, struct queue_job *job, struc
     return DR_OK;
 }
 
-enum dr_code dr_queue_redrive(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *by,
-                              uint64_t *count_out, struct dr_err *err)
-{
-    return dr_queue_retry(q, op_id, step_id, NULL, by, count_out, err);
-}
-
 enum dr_code dr_queue_retry(struct dr_queue *q, int64_t op_id, int64_t step_id, const char *outcome,
                             const char *by, uint64_t *count_out, struct dr_err *err)
 {
