@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/api_private.h"
-#include "base/hex.h"
 #include "base/mem.h"
 
 static const char *const no_query[] = {NULL};
@@ -178,26 +177,15 @@ int dr_api_route_at(uint32_t n, struct dr_api_route_info *out)
  * character. A slash that was written %2F is part of the value and separates nothing. */
 static char *decode_segment(const char *text, size_t bytes)
 {
-    size_t used = 0;
-    char *out = bytes == 0 ? NULL : dr_malloc(bytes + 1);
-    for (size_t i = 0; out != NULL && i < bytes; i++) {
-        int c = (unsigned char)text[i];
-        if (c == '%') {
-            int high = i + 2 < bytes ? dr_hex_value(text[i + 1]) : -1;
-            int low = i + 2 < bytes ? dr_hex_value(text[i + 2]) : -1;
-            c = high < 0 || low < 0 ? 0 : high * 16 + low; /* 0 is refused below */
-            i += 2;
-        }
-        if (c < 0x20 || c == 0x7f) {
-            dr_free(out);
-            return NULL;
-        }
-        out[used++] = (char)c;
+    char *out = dr_asprintf("%.*s", (int)bytes, text);
+    bool is_good = bytes > 0 && dr_percent_decode(out);
+    for (const char *c = out; is_good && *c != '\0'; c++) {
+        is_good = (unsigned char)*c >= 0x20 && *c != 0x7f;
     }
-    if (out != NULL) {
-        out[used] = '\0';
+    if (!is_good) {
+        dr_free(out);
     }
-    return out;
+    return is_good ? out : NULL;
 }
 
 enum { PARAMS_MAX = 2 };

@@ -6,10 +6,11 @@
 #include "adapters/mongodb/document_private.h"
 #include "adapters/mongodb/survey_private.h"
 #include "base/bytes.h"
+#include "base/hex.h"
 #include "base/instant.h"
 #include "base/json_write.h"
 
-enum { UUID_BYTES = 16, UUID_TEXT_BYTES = 36, CALL_BYTES = 128 };
+enum { CALL_BYTES = 128 };
 
 /* ---- canonical keys; archives store their hashes, so they never change ---- */
 
@@ -101,25 +102,11 @@ enum dr_code mongodb_give_keys(const bson_t *list, const struct dr_document_keys
 
 /* ---- typed values ---- */
 
-/* 32 hexadecimal digits, with the usual four hyphens or none. */
-static bool parse_uuid(const char *text, uint8_t uuid[UUID_BYTES])
-{
-    const bool has_hyphens = strlen(text) == UUID_TEXT_BYTES;
-    for (unsigned i = 0; i < UUID_BYTES; i++, text += 2) {
-        text += has_hyphens && *text == '-';
-        if (strspn(text, "0123456789abcdefABCDEF") < 2) {
-            return false;
-        }
-        uuid[i] = (uint8_t)strtoul((const char[]){text[0], text[1], '\0'}, NULL, 16);
-    }
-    return *text == '\0';
-}
-
 /* The ObjectId, UUID or date that a text spells, also as in ObjectId("..."). */
 static void append_spelled(bson_t *to, const char *text)
 {
     char argument[CALL_BYTES];
-    uint8_t uuid[UUID_BYTES];
+    uint8_t uuid[DR_UUID_BYTES];
     bson_oid_t oid;
     dr_wall_ms at = 0;
     if (dr_glob_match("ObjectId(?*?)", text) || dr_glob_match("UUID(?*?)", text) ||
@@ -131,7 +118,7 @@ static void append_spelled(bson_t *to, const char *text)
     if (strlen(text) == 2 * sizeof oid && bson_oid_is_valid(text, strlen(text))) {
         bson_oid_init_from_string(&oid, text);
         BSON_APPEND_OID(to, "", &oid);
-    } else if (parse_uuid(text, uuid)) {
+    } else if (dr_uuid_parse(text, strlen(text), uuid)) {
         BSON_APPEND_BINARY(to, "", BSON_SUBTYPE_UUID, uuid, sizeof uuid);
     } else if (dr_parse_instant(text, &at)) {
         BSON_APPEND_DATE_TIME(to, "", at);
