@@ -18,7 +18,8 @@ struct reader {
     json_t *anchors;    /* name: [value, inside, bytes, height], and then sql if it has one */
     size_t bytes;       /* of all values so far, with aliases expanded */
     size_t alias_bytes; /* the part of it that aliases added */
-    bool is_in_set;     /* every text below the key "set" is SQL */
+    bool is_in_set;     /* every text below a job's key "set" is SQL */
+    unsigned job_depth; /* of the keys of jobs, below the current key of the root */
     struct dr_err *err;
 };
 
@@ -304,7 +305,11 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
         goto out;
     }
     const bool was_in_set = r->is_in_set;
-    r->is_in_set |= strcmp(name, "set") == 0;
+    if (depth == 1) {
+        const bool is_shared = strcmp(name, "defaults") == 0 || dr_starts_with(name, "x-");
+        r->job_depth = strcmp(name, "policies") == 0 ? 3 : 1U + is_shared;
+    }
+    r->is_in_set |= depth == r->job_depth && strcmp(name, "set") == 0;
     rc = read_node(r, depth, &value);
     r->is_in_set = was_in_set;
     if (rc == DR_OK) {

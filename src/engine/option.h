@@ -66,7 +66,7 @@ struct dr_option {
     const char *value; /* placeholder in the help; NULL for a flag */
     const char *help;
     enum dr_option_type type;
-    bool is_hidden; /* another option of the command does the same */
+    bool is_hidden; /* another option of the command does the same, or the kind refuses it */
     bool is_many;   /* may be repeated; its values become a list */
     bool is_required;
     bool is_url; /* hidden from the process list when it holds a password */

@@ -5,9 +5,10 @@
 #include "engine/option.h"
 
 /* clang-format off */
-#define DR_OPTIONS_GUARDS \
+#define DR_OPTIONS_GUARDS DR_OPTIONS_GUARDS_FOR(false)
+#define DR_OPTIONS_GUARDS_FOR(is_update) \
     {"irreversible", NULL, "archive nothing: faster, and no rollback", DR_OPT_FLAG, \
-     .key = "irreversible"}, \
+     .key = "irreversible", .is_hidden = (is_update)}, \
     {"max-items", "N", "refuse when more than N items are selected", DR_OPT_U64, \
      .key = "max_items"}, \
     {"allow-scan", NULL, "allow full scans", DR_OPT_FLAG, \
@@ -19,9 +20,9 @@
      .key = "allow_triggers", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
     {"allow-row-security", NULL, "succeed even if row security shows this login no row", \
      DR_OPT_FLAG, .key = "allow_row_security", .traits = DR_KEY_PLAIN}, \
-    {"allow-misfits", NULL, "also archive and purge rows that a rollback could not put back", \
+    {"allow-misfits", NULL, "also take rows that a rollback could not put back", \
      DR_OPT_FLAG, .key = "allow_misfits", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_TURN_OFF}, \
-    {"analyze", NULL, "refresh the statistics of the purged tables at the end", DR_OPT_FLAG, \
+    {"analyze", NULL, "refresh the statistics of the changed tables at the end", DR_OPT_FLAG, \
      .key = "analyze", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}, \
     {"reclaim", NULL, "give the freed space back to the disk, by rebuilding tables at the end", \
      DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
@@ -104,19 +105,20 @@
     {"verbose", NULL, "show the whole plan: strategy, steps and hash", .type = DR_OPT_FLAG}
 
 /* What every kind that erases has. */
-#define DR_OPTIONS_ERASE \
+#define DR_OPTIONS_ERASE DR_OPTIONS_ERASE_FOR(false)
+#define DR_OPTIONS_ERASE_FOR(is_update) \
     DR_OPTIONS_REPORT, \
     DR_OPTIONS_IDEMPOTENCY, \
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG}, \
     DR_OPTION_SAMPLE, \
     DR_OPTION_VERBOSE, \
-    {"archive-days", "DAYS", "keep what was deleted this long (default 30)", DR_OPT_DAYS, \
+    {"archive-days", "DAYS", "keep the archive this long (default 30)", DR_OPT_DAYS, \
      .key = "archive_days"}, \
     {"drift", "R", "pause when the count exceeds the plan by this share; 0.5 is 50%", DR_OPT_REAL, \
      .key = "drift"}, \
     {"run-time", "DURATION", "stop after this long, such as 2h; drover run OP continues", \
      DR_OPT_DURATION, .key = "run_time"}, \
     {"note", "TEXT", "a remark that is stored with the operation", DR_OPT_TEXT, .key = "note"}, \
-    DR_OPTIONS_GUARDS, \
+    DR_OPTIONS_GUARDS_FOR(is_update), \
     DR_OPTIONS_SPEED
 /* clang-format on */

@@ -63,6 +63,10 @@ static void test_values_stay_what_their_writer_meant(void **state)
          "{\"where\":\"a\\t-- 1\\nAND b -- 2\\nAND c -- 3 4\"}"},
         {"é: &a !!str a -- 1\r\n  AND b\r\nwhere: *a",
          "{\"é\":\"a -- 1 AND b\",\"where\":\"a -- 1\\nAND b\"}"},
+        {"set: a -- 1\n  b\nfilter:\n  set: a -- 1\n    b",
+         "{\"set\":\"a -- 1\\nb\",\"filter\":{\"set\":\"a -- 1 b\"}}"},
+        {"policies: {set: {filter: {set: a -- 1\n  b}}}",
+         "{\"policies\":{\"set\":{\"filter\":{\"set\":\"a -- 1 b\"}}}}"},
         {"# c\n---\na: 1 # d\n...\n---\n", "{\"a\":1}"},
         {"a: &a {x: 1, y: 2}\nb: {y: 3, <<: [*a, {x: 4, z: 5}]}\nc: {<<: *a, x: 6}\nd: {'<<': 7}",
          "{\"a\":{\"x\":1,\"y\":2},\"b\":{\"y\":3,\"x\":1,\"z\":5},\"c\":{\"x\":6,\"y\":2},\"d\":{"

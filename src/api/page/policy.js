@@ -76,7 +76,7 @@ export function nightCharts(policy, signal) {
   poll(element, CHART_MS, signal, async () => {
     const {days} = await get(`policies/days?${query}`);
     return h('section.card', h('div.columns',
-      h('div', h('h2', 'Items removed each night'), dayChart(days, 'items', 'good')),
+      h('div', h('h2', 'Items removed or changed each night'), dayChart(days, 'items', 'good')),
       h('div', h('h2', 'Backlog: due, and left after the runs'), dayChart(days, 'backlog', 'warn'))));
   });
   return element;

@@ -24,7 +24,8 @@ static enum dr_code find_column(const struct dr_archived_table *table, const cha
     for (uint32_t i = 0; i < shape->column_count; i++) {
         rows_list_name(&list, shape->column[i].name);
     }
-    return dr_fail(err, DR_INPUT, "filter: %.200s has no column \"%.200s\"; it has %s",
+    return dr_fail(err, DR_INPUT,
+                   "filter: the archive of %.200s has no column \"%.200s\"; it has %s",
                    table->shown, name, dr_str_text(&list));
 }
 

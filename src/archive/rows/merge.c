@@ -77,8 +77,10 @@ static void merge_column(struct dr_sql_column *merged, const struct dr_sql_colum
         merged->type = widen(merged->type, c, is_mysql);
     }
     if (merged->type == NULL) {
-        *merged = (struct dr_sql_column){
-            .name = c->name, .type = is_mysql ? "longtext" : "text", .logical = DR_LOGICAL_TEXT};
+        *merged = (struct dr_sql_column){.name = c->name,
+                                         .after = c->after,
+                                         .type = is_mysql ? "longtext" : "text",
+                                         .logical = DR_LOGICAL_TEXT};
     }
     merged->is_generated = merged->is_generated && c->is_generated;
 }

@@ -94,13 +94,14 @@ static bool take_url(struct custody_past *p, json_t *job, const char *key, const
     return json_object_set_new(job, key, strip_passwords(url)) == 0;
 }
 
-/* A condition that looked like a password is no longer valid SQL. A rollback does not evaluate it,
+/* An expression that looked like a password is not valid SQL. A rollback does not evaluate it,
  * and the plan's scope still shows the rest. */
-static bool replace_hidden_condition(json_t *object)
+static bool replace_hidden(json_t *object, const char *key)
 {
-    return strstr(dr_json_get_string(object, "where"), stars) == NULL ||
-           json_object_set_new(object, "where", json_string("'hidden in the manifest' IS NULL")) ==
-               0;
+    DR_AUTO(free) char *text = json_dumps(json_object_get(object, key), JSON_ENCODE_ANY);
+    const char *sql = strcmp(key, "where") == 0 ? "'hidden in the manifest' IS NULL" : "hidden = 0";
+    return !strstr(dr_or_empty(text), stars) ||
+           json_object_set_new(object, key, json_string(sql)) == 0;
 }
 
 /* Returns a copy in the arena, or NULL if a text is not UTF-8. */
@@ -151,8 +152,9 @@ static enum dr_code take_job(struct custody_past *p, struct dr_err *err)
     (void)json_object_del(job, "status_database");
     (void)json_object_del(job, "status_store");
     if (!take_url(p, job, "store", "--url") || !take_url(p, job, "dest", "--dest") ||
-        !replace_hidden_condition(job) ||
-        !replace_hidden_condition(json_object_get(job, "moment"))) {
+        !replace_hidden(job, "where") || !replace_hidden(job, "set") ||
+        !replace_hidden(job, "assignments") ||
+        !replace_hidden(json_object_get(job, "moment"), "where")) {
         return dr_fail_text(err);
     }
     DR_AUTO(json) json_t *whole = NULL;

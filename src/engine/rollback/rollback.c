@@ -215,11 +215,12 @@ static enum dr_code check_request(struct dr_rollback *r, const struct dr_rollbac
     const struct dr_op *op = &r->op;
     *place_out = DR_AT_DATA;
     if (op->source_op != 0) {
-        return dr_fail(
-            err, DR_REFUSED,
-            "operation %" PRId64 " is a restore, which cannot be rolled back; to delete "
-            "what it has restored, run a new purge; to put back the rest: drover rollback %" PRId64,
-            op->id, op->source_op);
+        return dr_fail(err, DR_REFUSED,
+                       "operation %" PRId64
+                       " is a restore, which cannot be rolled back; to reverse "
+                       "it, repeat the original job for those items; to put back the rest: drover "
+                       "rollback %" PRId64,
+                       op->id, op->source_op);
     }
     DR_TRY(dr_queue_undo_facts(r->queue, op->id, &facts, err));
     r->fit = facts.fit;

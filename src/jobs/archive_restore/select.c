@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/rows/cell.h"
 #include "base/array.h"
 #include "data/document.h"
 #include "engine/custody/inventory.h"
@@ -15,6 +14,7 @@
 #include "engine/privacy/erasure/erasure.h"
 #include "engine/privacy/erasure/sieve.h"
 #include "engine/secrecy/secrecy.h"
+#include "sql/rows/update.h"
 
 enum { BLOCK_BYTES = 16 * 1024 };
 
@@ -40,7 +40,7 @@ enum dr_code restore_check_archive(const struct dr_op *op, struct dr_err *err)
     return op->is_archive_expired
                ? dr_fail(err, DR_REFUSED, "the archive of operation %" PRId64 " has expired",
                          op->id)
-               : dr_op_check_own_archive(op, err);
+               : DR_OK;
 }
 
 /* A queue from a backup lacks steps and counts, which only a rollback makes up for. */
@@ -306,7 +306,6 @@ json_t *restore_show_change(const struct dr_request *r, struct restore_selection
 {
     const struct restore_job *job = r->details;
     const struct dr_archived_row *row = NULL;
-    DR_AUTO(str) struct dr_str key = {0};
     struct dr_err ignored = {0};
     if (s->table == NULL || !s->table->is_update || s->choice.aim.is_copy ||
         dr_erasure_sift(job->context->queue, &s->source, s->rows, &ignored) != DR_OK ||
@@ -314,16 +313,7 @@ json_t *restore_show_change(const struct dr_request *r, struct restore_selection
         row == NULL) {
         return NULL;
     }
-    DR_AUTO(json) json_t *all = dr_cell_row_json(row);
-    json_t *written = json_object(), *old = json_object();
-    for (uint32_t i = 0; i < s->table->shape.column_count; i++) {
-        const char *name = s->table->shape.column[i].name;
-        json_t *value = json_object_get(all, dr_arena_printf(s->arena, "%s_after", name));
-        (void)json_object_set(written, name, value); /* NULL sets nothing */
-        (void)json_object_set(old, name, value != NULL ? json_object_get(all, name) : NULL);
-    }
-    dr_rows_add_key(row, &key);
-    return json_pack("[{s:s, s:o, s:o}]", "key", key.data, "before", written, "after", old);
+    return json_pack("[o]", dr_sql_update_show(&row->table->shape, row->value, true, s->arena));
 }
 
 static enum dr_code sample_rows(const struct dr_request *r, struct restore_selection *s,

@@ -353,8 +353,12 @@ enum dr_code dr_sql_batch_rehearse(struct dr_sql_batch *b, struct dr_undo_check 
 {
     const struct dr_batch *batch = b->batch;
     uint64_t equal = 0;
-    dr_sql_update_show(b, b->range->updated != NULL ? check->examples : NULL);
+    (void)json_array_clear(check->examples); /* those of a SELECT are less exact */
     for (uint64_t i = 0; i < batch->count; i++) {
+        if (b->range->updated != NULL) {
+            json_t *shown = dr_sql_update_show(&b->shape, b->row[i].value, false, b->arena);
+            (void)json_array_append_new(check->examples, shown);
+        }
         b->row[i].outcome = batch->item[i].has_stayed ? DR_ROW_SAME : b->row[i].outcome;
         b->row[i].twins = DR_TWINS_ABSENT;
     }

@@ -82,7 +82,7 @@ static enum dr_code read_masks(struct masking *m, struct dr_masks *out)
     }
     out->mask = dr_arena_alloc(m->run.x.arena, (m->shape.column_count + 1) * sizeof *out->mask);
     for (uint32_t i = 0; i < m->shape.column_count; i++) {
-        const char *name = sql_update_old_name(m->batch, i);
+        const char *name = m->batch->shape.column[i].after;
         out->mask[out->count] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
         out->count += name != NULL;
     }

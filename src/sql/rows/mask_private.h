@@ -85,8 +85,6 @@ enum sql_update_state {
 };
 enum { SQL_SESSION_SERVER, SQL_SESSION_TRANSACTION, SQL_SESSION_MODE };
 
-/* The name of the column whose new value this one is, or NULL. */
-const char *sql_update_old_name(const struct dr_sql_batch *b, uint32_t column);
 struct dr_sql_rows sql_update_read_session(struct dr_sql_script *x); /* one row */
 /* Waits for the rows' locks, and counts the rows in each state. */
 enum dr_code sql_mask_count_updated(struct dr_sql_batch *b, uint64_t *rows, struct dr_err *err);

@@ -8,6 +8,7 @@
 
 #include "base/discreet.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "sql/rows/mask_private.h"
 #include "sql/text/sqlscan.h"
 
@@ -314,25 +315,19 @@ enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct dr_err *e
 
 /* ---- archived rows ---- */
 
-const char *sql_update_old_name(const struct dr_sql_batch *b, uint32_t column)
+json_t *dr_sql_update_show(const struct dr_sql_shape *shape, const struct dr_value *v, bool is_undo,
+                           struct dr_arena *a)
 {
-    const json_t *entry = json_array_get(json_object_get(b->schema, "tables"), 0);
-    return dr_json_get_text(json_array_get(json_object_get(entry, "columns"), column), "after");
-}
-
-void dr_sql_update_show(const struct dr_sql_batch *b, json_t *examples)
-{
-    for (uint64_t n = 0; examples != NULL && n < b->batch->count; n++) {
-        const struct dr_value *v = b->row[n].value;
-        json_t *before = json_object(), *after = json_object();
-        for (uint32_t i = 0; i < b->shape.column_count; i++) {
-            const char *name = sql_update_old_name(b, i);
-            dr_json_put(name != NULL ? &after : &before,
-                        name != NULL ? name : b->shape.column[i].name,
-                        sql_rows_show_value(&b->shape.column[i], v[i]));
+    json_t *side[] = {json_object(), json_object()};
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        const struct dr_sql_column *c = shape->column;
+        for (uint32_t old = 0; old < i; old++) {
+            if (dr_is_same_text(c[i].after, c[old].name)) {
+                dr_json_put(&side[0], c[old].name, sql_rows_show_value(&c[old], v[old]));
+                dr_json_put(&side[1], c[old].name, sql_rows_show_value(&c[i], v[i]));
+            }
         }
-        (void)json_array_append_new(examples, json_pack("{s:s, s:o, s:o}", "key",
-                                                        dr_sql_row_key(&b->shape, v, b->arena),
-                                                        "before", before, "after", after));
     }
+    return json_pack("{s:s, s:o, s:o}", "key", dr_sql_row_key(shape, v, a), "before", side[is_undo],
+                     "after", side[!is_undo]);
 }

@@ -30,5 +30,6 @@ DR_MUST enum dr_code dr_sql_update_apply(const struct dr_sql_update *u, struct d
 /* As dr_store_probe for an update. */
 DR_MUST enum dr_code dr_sql_update_probe(struct dr_sql_batch *b, struct dr_tally *tally,
                                          struct dr_err *err);
-/* Appends the batch's rows to dr_undo_check.examples. Pure. */
-void dr_sql_update_show(const struct dr_sql_batch *b, json_t *examples);
+/* An archived row as one of a plan's "examples". Pure. */
+json_t *dr_sql_update_show(const struct dr_sql_shape *shape, const struct dr_value *v, bool is_undo,
+                           struct dr_arena *a);

@@ -5,7 +5,9 @@
 
 #include <ctype.h>
 
+#include "base/json_build.h"
 #include "sql/db/script.h"
+#include "sql/rows/update.h"
 #include "sql/select/select_private.h"
 #include "sql/text/sqlscan.h"
 
@@ -44,6 +46,17 @@ static const char *spell_default(const struct dr_sql_set *s, const char *column)
                : "DEFAULT";
 }
 
+static void note_value(struct dr_sql_set *s, const char *column, const char *value, bool is_whole)
+{
+    bool reads_earlier = false; /* MariaDB gives such a value the new ones */
+    for (void *at = json_object_iter(s->columns); at; at = json_object_iter_next(s->columns, at)) {
+        reads_earlier |= dr_sql_has_name(value, json_object_iter_key(at));
+    }
+    s->builds_up |= dr_sql_has_name(value, column) || reads_earlier;
+    is_whole &= strcmp(value, "DEFAULT") != 0 && !(reads_earlier && s->dialect == DR_SQL_MARIADB);
+    (void)json_object_set_new(s->columns, column, is_whole ? json_string(value) : json_null());
+}
+
 /* Reads "a = 1" or "(a, b) = (...)". A column may be a[1] or a.field, or in MariaDB table.a. */
 static bool add_assignment(struct dr_sql_set *s, const struct dr_sql_token *t, long from, long upto)
 {
@@ -70,8 +83,7 @@ static bool add_assignment(struct dr_sql_set *s, const struct dr_sql_token *t, l
             c->logical != DR_LOGICAL_FLOAT && strcasecmp(value, "(now())") == 0) {
             value = "CURRENT_TIMESTAMP"; /* SQLite's name for it */
         }
-        const bool builds_up = dr_sql_has_name(value, column) && strpbrk(value, "+-*/|") != NULL;
-        (void)json_object_set_new(s->columns, c ? c->name : column, json_boolean(builds_up));
+        note_value(s, c ? c->name : column, value, is_mysql || sign == from + 1);
         is_good = i == sign - is_row || *t[i].at == ',';
     }
     s->text = dr_arena_printf(s->arena, "%s%s%s= %s", s->text, *s->text != '\0' ? ", " : "",
@@ -137,4 +149,66 @@ enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const char *mask, const json_t
     DR_TRY(dr_sql_clock_fix(&clock, s->text, s->arena, &s->text, err));
     DR_TRY(selection_judge_values(s, mask, err));
     return explain(s, s->text, err);
+}
+
+/* Sends x->text in a read-only transaction, because a value may call a function that writes. */
+static struct dr_sql_rows read_only(struct dr_sql_script *x)
+{
+    x->is_verbatim = true;
+    dr_sql_command(x, x->dialect == DR_SQL_SQLITE ? "BEGIN" : "START TRANSACTION READ ONLY");
+    const struct dr_sql_rows rows = dr_sql_send_rows(x);
+    dr_sql_finally(x, "ROLLBACK");
+    return rows;
+}
+
+bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where)
+{
+    struct selection_tokens t;
+    selection_tokens_read(where, s->arena, &t);
+    const struct spans terms = selection_split(&t, (struct span){0, t.count}, s->dialect, s->arena);
+    bool ends = false;
+    for (void *at = json_object_iter(s->columns); at; at = json_object_iter_next(s->columns, at)) {
+        const char *name = json_object_iter_key(at), *value = dr_json_get_text(s->columns, name);
+        for (size_t i = 0; value != NULL && !dr_sql_has_name(value, name) && i < terms.count; i++) {
+            DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
+            const char *term = copy(s, t.at, terms.at[i].from, terms.at[i].upto);
+            dr_str_addf(&x.text, "SELECT 1 FROM (SELECT %s AS %s) %s WHERE (%s) IS NOT TRUE", value,
+                        dr_sql_name(&x, name), dr_sql_name(&x, s->table->name), term);
+            ends |= dr_sql_has_name(term, name) && read_only(&x).count > 0; /* 0 after an error */
+        }
+    }
+    return ends;
+}
+
+json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const char *zone)
+{
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, NULL);
+    const struct dr_sql_table *t = s->table;
+    DR_AUTO(free) struct dr_sql_column *read = dr_calloc(t->column_count, 2 * sizeof *read);
+    DR_AUTO(free) struct dr_value *v = dr_calloc(t->column_count, 2 * sizeof *v);
+    struct dr_sql_shape shape = {.column_count = t->column_count, .column = read, .key = t->key};
+    const char *values = "";
+    for (uint32_t i = 0; i < t->column_count; i++) {
+        const struct dr_sql_column c = read[i] = t->column[i];
+        const char *value = dr_json_get_text(s->columns, c.name);
+        dr_str_addf(&x.text, "%s %s", i == 0 ? "SELECT" : ",", c.quoted);
+        if (value != NULL) {
+            values = dr_sql_format(&x, x.is_pg ? "%s, %s::%s" : "%s, %s", values, value, c.type);
+            read[shape.column_count++].after = c.name;
+        }
+    }
+    if (zone != NULL && x.syntax->set_zone != NULL) {
+        x.setting.enter = dr_sql_format(&x, "%s = '%s'", x.syntax->set_zone, zone);
+        x.setting.leave = dr_sql_format(&x, "%s = '%s'", x.syntax->set_zone, x.syntax->utc);
+    }
+    dr_str_addf(&x.text, "%s FROM %s WHERE %s LIMIT 3", values, t->quoted, where);
+    const struct dr_sql_rows rows = read_only(&x);
+    json_t *examples = json_array();
+    for (size_t n = 0; *values != '\0' && n < rows.count; n++) {
+        for (uint32_t i = 0; i < shape.column_count; i++) {
+            v[i] = rows.at[n][i].value;
+        }
+        dr_json_push(&examples, dr_sql_update_show(&shape, v, false, x.arena));
+    }
+    return examples;
 }

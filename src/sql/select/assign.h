@@ -10,8 +10,9 @@ struct dr_sql_set {
     const struct dr_sql_table *table;
     enum dr_dialect dialect;
     struct dr_arena *arena;
-    json_t *columns; /* gets {COLUMN: whether its value is arithmetic on the old one} */
+    json_t *columns; /* gets {COLUMN: its value as SQL, or null if no SELECT can compute it} */
     const char *text;
+    bool builds_up; /* a value reads its own column, or one that was assigned before */
 };
 
 /* Reads a list of texts. DR_INPUT for anything but assignments. */
@@ -20,3 +21,7 @@ DR_MUST enum dr_code dr_sql_set_read(struct dr_sql_set *s, const json_t *list, s
  * would depend on the batches. `mask` names the columns. Only reads; blocks. */
 DR_MUST enum dr_code dr_sql_set_fix(struct dr_sql_set *s, const char *mask, const json_t *moment,
                                     struct dr_err *err);
+/* After that: whether a constant value makes a term of the checked condition false. Blocks. */
+bool dr_sql_set_ends_match(const struct dr_sql_set *s, const char *where);
+/* A plan's "examples" by a SELECT; empty if that fails. Blocks. */
+json_t *dr_sql_set_show(const struct dr_sql_set *s, const char *where, const char *zone);

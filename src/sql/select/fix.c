@@ -332,7 +332,7 @@ static void tell_nulls(const struct fixing *x, const char *where)
         dr_sql_number(&sql, "SELECT 1 FROM %s WHERE (%s) AND (%s) LIMIT 1", x->table->quoted, where,
                       test) > 0) {
         dr_warn(
-            s->warnings, s->is_routine ? DR_WARN_KEPT_AS_ASKED : DR_WARN_ITEMS_STAY,
+            s->warnings, DR_WARN_ITEMS_STAY,
             "a mask leaves NULL in the selected rows where %s; drover sql update can fill it in",
             test);
     }

@@ -108,7 +108,6 @@ struct dr_sql_selection {
     const char *history_table; /* or NULL */
     bool allows_triggers;
     bool tells_nulls; /* warn if the masks leave NULL in selected rows */
-    bool is_routine;  /* then only as a hint */
     bool may_move;    /* the walk could meet a row twice, which an update must not */
     bool asks_extent; /* the table could not be counted */
     /* Above 0, the first so many keys are fixed in any case, and the slices ask nothing else. */

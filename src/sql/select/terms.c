@@ -186,6 +186,14 @@ static bool is_own_table(const struct judge *j, long i)
                : is_among(j, i, j->relatives);
 }
 
+static bool is_alias(const struct judge *j, long i)
+{
+    return selection_is_word(j->tokens.at[i]) && !selection_is_keyword(j->tokens.at[i]) &&
+           !is_at(j, i,
+                  "left right full inner cross straight_join group order limit offset fetch window "
+                  "into loop for use force ignore indexed partition tablesample");
+}
+
 /* Whether the token is a table that triggers write, or the job's own in a query that reads a
  * changed column of it. */
 static bool reads_changed(const struct judge *j, long table)
@@ -194,24 +202,28 @@ static bool reads_changed(const struct judge *j, long table)
         is_at(j, table + 1, ".")) {
         return false;
     }
+    const struct dr_sql_token t = j->tokens.at[table];
+    if (j->table->dialect == DR_SQL_SQLITE && *t.at == '\'') { /* it takes a string for a name */
+        return is_at(j, table - 1, ", (")
+                   ? t.len == strlen(j->table->name) + 2 &&
+                         strncasecmp(t.at + 1, j->table->name, t.len - 2) == 0
+                   : !is_at(j, table - 2, "distinct");
+    }
     const bool is_written = j->changes.tables == NULL ? is_at(j, table - 1, "from join")
                                                       : is_among(j, table, j->changes.tables);
     if (is_written || !is_own_table(j, table)) {
         return is_written;
     }
+    const long next = table + 1 + is_at(j, table + 1, "as");
+    const bool has_alias = is_alias(j, next);
+    bool reads = *j->tokens.at[next].at == '\''; /* such aliases are not followed: t 'x', (t) x */
     long open = table;
     while (open >= 0 && (j->tokens.partner[open] <= table || !is_at(j, open + 1, "select with"))) {
-        open--;
+        const long end = j->tokens.partner[open--] + 1;
+        reads |= end > table + 1 && (is_at(j, end, "as") || is_alias(j, end));
     }
-    const long next = table + 1 + is_at(j, table + 1, "as");
-    const bool has_alias =
-        selection_is_word(j->tokens.at[next]) && !selection_is_keyword(j->tokens.at[next]) &&
-        !is_at(j, next,
-               "left right full inner cross straight_join group order limit offset fetch window "
-               "into loop for use force ignore indexed partition tablesample");
     const char *alias = dr_sql_token_name(j->tokens.at[has_alias ? next : table], j->arena);
     const long upto = open >= 0 ? j->tokens.partner[open] : j->tokens.count;
-    bool reads = false;
     for (long i = open + 1; !reads && i < upto; i++) {
         const bool is_whole_row = is_at(j, i, "natural table") || is_at(j, table - 1, "in") ||
                                   (is_at(j, i, "*") && is_at(j, i + 1, "from into , )") &&

@@ -26,6 +26,7 @@ struct dr_sql_column {
     const char *charset; /* of the bytes that `read` gives; NULL: it gives UTF-8, or not text */
     const char *labels;  /* of PostgreSQL's enum, or an array of one: JSON {label: oid}; or NULL */
     const char *attributes; /* the same of a composite type: [[attribute, number, oid]] */
+    const char *after;      /* in the archive of an update: the column whose new value this is */
     int64_t number;         /* PostgreSQL's attnum; 0: not known */
     bool is_generated;
     bool is_rowid; /* SQLite's hidden one: kept if it is free, never compared */

@@ -17,7 +17,7 @@ import paths  # noqa: F401
 from harness import (ALL, BLOCKED, DROVER, INPUT, KILLED, REFUSED, STORE, Skipped, ask, case, run_cases,
                      run_drover, same, serving, start_over, wait_for)
 from s3_client import s3_server, why_no_bucket
-from secrecy import MARK, Vault
+from secrecy import MARK, Vault, lose
 from sql_site import Site, open_site
 
 CENTS = "price = price * 100"
@@ -66,7 +66,7 @@ def readers_give_before_and_after(site):
         shown = output(site, *words, "id=7")
         assert "price_after" in shown and "700" in shown, shown
     same(json.loads(output(site, "restore", 1, "id=7", "--dry-run", "--json"))["examples"],
-         [{"key": "7", "before": {"price": 700, "label": None}, "after": {"price": 7, "label": "old"}}])
+         [{"key": '{"id":7}', "before": {"price": 700, "label": None}, "after": {"price": 7, "label": "old"}}])
     same(json.loads(output(site, "archive", "export", 1, "price_after=300")), changes[2])
     table = csv.DictReader(output(site, "archive", "export", 1, "--format", "csv").splitlines())
     same([int(row["price_after"]) // int(row["price"]) for row in table], [100] * 9)
@@ -94,6 +94,22 @@ def an_encrypted_archive_hides_values_and_is_imported(site):
         job(site, "notes", "body IS NOT NULL", "body = replace(body, 'x', 'xx')"),
         lambda: dict.fromkeys(site.rows("notes", "body LIKE '% x'")))
     vault.hides("restore", 1, "--yes", "--url", site.url)
+
+
+@case("sqlite")
+def literals_of_set_are_kept_like_those_of_where(site):
+    site.fill("goods", "id int PRIMARY KEY, label text, password text", "n, 'a', 'b'", 3)
+    before = site.rows("goods")
+    for n, text in enumerate(("label='%s'", "label='password=%s'", "label='pg://u:%s@h'", "password='%s'")):
+        vault = Vault(DROVER, f"{site.folder}-vault{n}")
+        said = vault.run(*job(site, "goods", "NOT " + text % "in_where", text % "in_set"),
+                         "--yes", "--log-level", "debug")
+        files = [path.read_bytes() for path in vault.data.rglob("*") if path.is_file()]
+        assert all(b"in_where" in data for data in [*files, said.stderr.encode()] if b"in_set" in data)
+        vault.variables["DROVER_KEY_FILE"] = str(vault.key)
+        vault.run("archive", "import", lose(vault.data))
+        vault.run("rollback", 1, "--yes", "--url", site.url)
+        same(site.rows("goods"), before)
 
 
 @contextlib.contextmanager
@@ -248,6 +264,19 @@ def mentions_of_erased_people_are_cleared_on_both_sides(site):
     same(site.rows("copied", "1 IN (user_id, user_id_after)"), [])
     site.drover("rollback", 1, "--yes")
     same(site.rows("tasks", "id < 3", "coalesce(user_id, 0)"), ["0", "2"])
+
+
+@case("sqlite")
+def a_real_column_may_have_the_name_of_a_new_value(site):
+    erase = people(site)
+    site.sql("ALTER TABLE letters ADD address_after text; INSERT INTO letters VALUES ('9', 'old', 'x', 'a');")
+    update(site, "letters", "id = '9'", "address = 'ann@x.org'", "address_after = 'b'")
+    row, = json.loads(output(site, "restore", 1, "--dry-run", "--json"))["examples"]
+    same(row["before"], {"address": "ann@x.org", "address_after": "b"})
+    assert "nothing is overwritten" not in site.drover("restore", 1, "--dry-run", "--verbose").lower()
+    site.sql("DELETE FROM letters WHERE id = '9';")
+    site.drover(*erase)
+    same(output(site, "archive", "export", 1, code=None), "")
 
 
 # ---- a batch in doubt ----

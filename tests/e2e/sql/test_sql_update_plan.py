@@ -97,12 +97,63 @@ def values_that_depend_on_batches_are_refused(site):
         for name, body in ("top", "max(c) FROM v"), ("outer_top", "top()"), ("lookup", "max(a) FROM other"):
             site.sql(f"CREATE FUNCTION {name}() RETURNS int {traits} RETURN (SELECT {body});")
         refused.append("outer_top()")
+    if site.dialect != "mariadb":
+        refused.append("a + (SELECT sum(j.a) FROM (t JOIN (SELECT 1 AS n) c ON c.n = t.grp) j)")
+    if site.dialect == "sqlite":
+        refused += [f"(SELECT sum(x.a) FROM {source})" for source in
+                    ("(t) x", "((t)) AS x", "'t' x", "main.'t' x", "other, 'T' x", "t 'x'", "other, (t) x")]
+        refused.append("(SELECT max(c) FROM 'v')")
+        accepted += " + (SELECT count(*) FROM other WHERE note IN ('t', 'u') AND note IS DISTINCT FROM 't')"
     for value in refused:
         assert "batches" in update(site, f"a = {value}", code=REFUSED), value
     update(site, f"a = {accepted}", "--dry-run")
     site.sql(f"CREATE TRIGGER counts AFTER UPDATE ON t FOR EACH ROW {trigger};")
     assert "batches" in update(site, "a = (SELECT max(b) FROM other)", "--allow-triggers", code=REFUSED)
     assert "missing" in update(site, "a = missing", "--allow-triggers", where="id < 0", code=INPUT)
+
+
+@case("mariadb", "postgres", long=ALL)
+def a_table_with_triggers_has_examples(site):
+    fill(site, "t")
+    if site.dialect == "postgres":
+        site.sql("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'; CREATE SEQUENCE s;")
+    if site.dialect == "mariadb":
+        site.admin("SET GLOBAL log_bin_trust_function_creators = 1;")
+    options = ["--allow-triggers"] + ["--where-timezone=+02:00"] * (site.dialect != "sqlite")
+    body = {"postgres": "EXECUTE FUNCTION f()", "mariadb": "SET NEW.grp = 1", "sqlite": "BEGIN SELECT 1; END"}
+    site.sql(f"CREATE TRIGGER stamps BEFORE UPDATE ON t FOR EACH ROW {body[site.dialect]};")
+    after = {"a": 4004, "note": "?"} | ({} if site.dialect == "mariadb" else {"b": 2002})
+    for where in "id = 2", "id = (SELECT min(id) + 1 FROM t)":
+        row, = update(site, "a = a * 2, b = a, note = '?'", *options, "--dry-run", where=where)["examples"]
+        assert (json.loads(row["key"]), row["before"]["a"], row["after"]) == ({"id": 2}, 2002, after), row
+    if site.dialect == "postgres":
+        update(site, "a = nextval('s')", *options, where="id = 2")
+        assert site.rows("t", "id = 2", "a") == ["1"]
+
+
+@case(*USUAL, long=ALL)
+def values_that_build_up_warn_unless_the_rows_leave(site):
+    fill(site, "t")
+    for where, assignments, warns in (("grp > 0", "a = a * 100, grp = 2", True),
+                                      ("grp > 0", "a = abs(a), grp = b", True),
+                                      ("id > 1 AND grp > 0", "a = a * 100, grp = 0", False),
+                                      ("grp > 0 OR id = 3", "a = a * 100, grp = 0", True),
+                                      ("note IS NULL", "a = a * 100, note = 'done'", False),
+                                      ("a > 2000", "a = b, b = a", True)):
+        plan = update(site, assignments, "--dry-run", "--run-time", "1h", where=where)
+        assert ("selects_more" in json.dumps(plan)) == warns, (where, assignments)
+
+
+@case("sqlite")
+def a_fix_of_the_tested_column_may_take_all_rows(site):
+    fill(site, "t", "twin")
+    equals_plain_update(site, "a = -abs(a)", "a <> -abs(a)")
+
+
+@case("sqlite")
+def the_help_fits_an_update(site):
+    assert not re.findall("--irreversible|--allow-no-key|purged|deleted ", site.drover("help", "sql", "update"))
+    assert len(set(re.findall("--irreversible|--allow-no-key", site.drover("help", "sql", "mask")))) == 2
 
 
 @case("postgres")
@@ -121,7 +172,8 @@ def a_reader_can_only_plan(site):
     words = ("sql", "update", "--url", re.sub("//[^@]*@", "//reader:pw@", site.url), "--table", "t",
              "--where", "id > 1", "--set", "note = 'now'", "--json")
     site.admin(f"ALTER USER reader {'PASSWORD' if site.dialect == 'postgres' else 'IDENTIFIED BY'} 'pw';")
-    assert "not_checked" in site.drover(*words, "--dry-run")
+    said = site.drover(*words, "--dry-run")
+    assert "not_checked" in said and re.search(r'"note": ?"now"', said), said
     assert "UPDATE" in site.drover(*words, "--yes", code=REFUSED)
 
 
@@ -193,6 +245,11 @@ def a_mask_says_that_null_stays(site):
         said = site.drover("sql", "mask", "--url", site.url, "--table", "t", *selection, "--mask", "note=text:y",
                            "--yes")
         assert ("sql update" in said) == stays, said
+    for is_first in True, False:
+        site.sql("UPDATE t SET note = 'x' WHERE id = 1;")
+        said = site.drover("sql", "mask", "--url", site.url, "--table", "t", "--where", "id < 9", "--mask",
+                           "note=text:z", "--yes", "--verbose")
+        assert ("sql update" in said) == is_first, said
 
 
 sys.exit(run_cases(open_site))

@@ -137,15 +137,13 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
             item->fit == NULL || shape->schema == NULL ? NULL : dr_fit_column_name(&fit, own);
         const bool is_like =
             strcasecmp(own, name) == 0 || (renamed != NULL && strcasecmp(renamed, name) == 0);
-        if (strcmp(own, name) == 0 || (found == NULL && is_like)) {
+        const char *old = shape->column[i].after;
+        if (old != NULL ? item->is_after && found != NULL &&
+                              strcmp(old, shape->column[*column_out].name) == 0
+                        : strcmp(own, name) == 0 || (found == NULL && is_like)) {
             found = &row->value[i];
             *column_out = i;
         }
-    }
-    if (item->is_after && found != NULL) {
-        DR_AUTO(free) char *after = dr_asprintf("%s_after", shape->column[*column_out].name);
-        (void)erasure_item_column(&(struct erasure_item){.row = row}, after, column_out);
-        found = &row->value[*column_out];
     }
     return found == NULL || found->type == DR_V_NULL ? NULL : found;
 }

@@ -12,7 +12,7 @@
 #include "sql/rows/mask.h"
 
 static const struct dr_option options[] = {
-    DR_OPTIONS_SQL_CHANGE(DR_OPTION_MASK),
+    DR_OPTIONS_SQL_CHANGE(false, DR_OPTION_MASK),
     {0},
 };
 

@@ -107,8 +107,8 @@ enum dr_code dr_sql_purge_fix(const struct dr_request *r, struct dr_sql_selectio
     s->list = p->list;
     s->mask = r->mask;
     s->unmasked = dr_json_get_text(r->json, "unmasked");
-    s->tells_nulls = s->unmasked != NULL && !r->is_preview && !r->is_rehearsed; /* not an erasure */
-    s->is_routine = r->is_policy || r->earlier_items > 0;
+    s->tells_nulls = s->unmasked != NULL && !r->is_policy && r->earlier_items == 0 &&
+                     !r->is_preview && !r->is_rehearsed; /* neither routine nor an erasure */
     s->list_columns = json_object_get(r->json, "keys_columns");
     s->allows_triggers = r->allow_triggers;
     s->allows_scan = r->allow_scan;

@@ -35,21 +35,22 @@
      .key = "replicas", .is_many = true, .is_url = true, .traits = DR_KEY_URL, \
      .safe_edit = DR_EDIT_ANY}
 
-#define DR_OPTIONS_SQL_GUARDS \
+#define DR_OPTIONS_SQL_GUARDS DR_OPTIONS_SQL_GUARDS_FOR(false)
+#define DR_OPTIONS_SQL_GUARDS_FOR(is_update) \
     {"allow-no-key", NULL, "allow a table without a key (slow: one row at a time)", DR_OPT_FLAG, \
-     .key = "allow_no_key", .traits = DR_KEY_SELECTS}, \
+     .key = "allow_no_key", .is_hidden = (is_update), .traits = DR_KEY_SELECTS}, \
     {"whole-table", NULL, "allow an expression that selects every row", DR_OPT_FLAG, \
      .key = "whole_collection", .shown_as = "allow-all"}
 
 /* All options of a kind that changes rows, with its own. */
-#define DR_OPTIONS_SQL_CHANGE(...) \
+#define DR_OPTIONS_SQL_CHANGE(is_update, ...) \
     {"url", "URL", "mysql://, mariadb:// or postgres://user@host/db, or sqlite:FILE", DR_OPT_TEXT, \
      .key = "store", .is_url = true, .is_required = true}, \
     DR_OPTION_SQL_DATABASE, \
     {"table", "NAME", "the table, or SCHEMA.TABLE", DR_OPT_TEXT, .key = "table", \
      .is_required = true, .shown = 1, .traits = DR_KEY_TARGET}, \
     __VA_ARGS__, DR_OPTIONS_SQL_SELECTION, DR_OPTION_SQL_KEY, DR_OPTION_SQL_REPLICA, \
-    DR_OPTIONS_SQL_GUARDS, DR_OPTIONS_SQL_CONSENT, DR_OPTIONS_ERASE
+    DR_OPTIONS_SQL_GUARDS_FOR(is_update), DR_OPTIONS_SQL_CONSENT, DR_OPTIONS_ERASE_FOR(is_update)
 
 /* What --keys-from becomes, in a new job and in a stored one. */
 #define DR_KEYS_SQL_LIST \

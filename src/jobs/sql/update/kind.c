@@ -7,6 +7,7 @@
 
 #include "base/digits.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "data/consent.h"
 #include "data/warning.h"
 #include "engine/plan/builder.h"
@@ -15,12 +16,14 @@
 #include "sql/db/sqldb_spare.h"
 #include "sql/rows/mask.h"
 #include "sql/select/assign.h"
+#include "sql/select/purge_spec.h"
 #include "sql/text/sqltext.h"
 
 static const struct dr_option options[] = {
-    DR_OPTIONS_SQL_CHANGE(
-        {"set", "COL=EXPR", "a new value, \"cents = price * 100\"; may be repeated", DR_OPT_TEXT,
-         .key = "set", .is_many = true, .is_required = true, .shown = 6, .traits = DR_KEY_SELECTS}),
+    DR_OPTIONS_SQL_CHANGE(true, {"set", "COL=EXPR",
+                                 "a new value, \"cents = price * 100\"; may be repeated",
+                                 DR_OPT_TEXT, .key = "set", .is_many = true, .is_required = true,
+                                 .shown = 6, .traits = DR_KEY_SELECTS}),
     {0},
 };
 
@@ -42,7 +45,8 @@ static const struct dr_form form = {
 struct sql_update {
     struct dr_sql_purge purge; /* first, for the functions of that kind */
     struct dr_sql_mask_survey survey;
-    bool may_stop_matching; /* the condition reads a column that gets a final value */
+    bool may_stop_matching; /* the condition reads a column that is set */
+    const char *examples;   /* as JSON, where nothing can be rehearsed */
 };
 
 /* "set" as a list of texts. It is empty or NULL if "set" has none of its forms. */
@@ -72,15 +76,14 @@ static enum dr_code read_set(const struct dr_request *r, const json_t *list, str
 {
     struct sql_update *u = r->details;
     struct dr_masks *m = &u->survey.masks;
-    DR_AUTO(json) json_t *columns = s->columns = json_object();
+    json_t *columns = s->columns;
     DR_TRY(dr_sql_set_read(s, list, err));
     *m =
         (struct dr_masks){0, dr_arena_alloc(r->arena, json_object_size(columns) * sizeof *m->mask)};
     for (void *at = json_object_iter(columns); at; at = json_object_iter_next(columns, at)) {
         const char *name = dr_arena_strdup(r->arena, json_object_iter_key(at));
         m->mask[m->count++] = (struct dr_mask){name, DR_MASK_COMPUTED, ""};
-        u->may_stop_matching |= !dr_json_get_flag(columns, name) &&
-                                dr_sql_has_name(dr_json_get_string(r->json, "where"), name);
+        u->may_stop_matching |= dr_sql_has_name(dr_json_get_string(r->json, "where"), name);
     }
     return DR_OK;
 }
@@ -88,7 +91,8 @@ static enum dr_code read_set(const struct dr_request *r, const json_t *list, str
 static enum dr_code parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err)
 {
     struct sql_update *u = r->details;
-    struct dr_sql_set s = {.dialect = dr_sql_purge_dialect(r), .arena = r->arena};
+    DR_AUTO(json) json_t *columns = json_object();
+    struct dr_sql_set s = {NULL, NULL, dr_sql_purge_dialect(r), r->arena, .columns = columns};
     const json_t *set = NULL;
     (void)dr_jr_any(jr, "assignments", false, &set); /* every survey replaces it */
     DR_TRY(dr_jr_any(jr, "set", true, &set) ? DR_OK : jr->rc);
@@ -117,6 +121,28 @@ static enum dr_code guard(const struct dr_request *r, struct dr_err *err)
     return DR_OK;
 }
 
+static void foresee(const struct dr_request *r, const struct dr_sql_set *s, const json_t *moment)
+{
+    struct sql_update *u = r->details;
+    const char *where = dr_json_get_string(moment, u->purge.fixed.why ? "fixed_where" : "where");
+    if ((r->is_policy || r->earlier_items > 0 || r->run_time_s > 0) &&
+        (!u->may_stop_matching || (s->builds_up && !dr_sql_set_ends_match(s, where)))) {
+        dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
+                "updated rows may still match, and each run changes those again; let the condition "
+                "leave them out");
+    }
+    DR_AUTO(free) char *slice = NULL;
+    const bool is_untried = u->survey.is_reader || dr_sql_table_fires(s->table, DR_SQL_ON_UPDATE);
+    if (is_untried && !r->is_policy && !r->is_rehearsed &&
+        (u->purge.fixed.rows == 0 || dr_spool_read(r->slices, 0, &slice, NULL) == DR_OK)) {
+        where = dr_json_get_string(moment, "where");
+        const char *zone = dr_purge_zone(dr_json_get_text(moment, "timezone"));
+        DR_AUTO(json) json_t *rows = dr_sql_set_show(s, slice ? slice : where, zone);
+        DR_AUTO(free) char *text = dr_json_text_in_order(rows);
+        u->examples = dr_arena_strdup(r->arena, dr_or_empty(text));
+    }
+}
+
 /* Runs before the survey of the rows, and again with its moment. */
 static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, const json_t *moment,
                               struct dr_err *err)
@@ -124,11 +150,15 @@ static enum dr_code check_set(const struct dr_request *r, struct dr_sqldb *db, c
     struct sql_update *u = r->details;
     DR_AUTO(sql_table) struct dr_sql_table *t = NULL;
     DR_TRY(dr_sql_table_read(db, r->database, u->purge.table, 0, &t, err));
-    struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena};
+    DR_AUTO(json) json_t *columns = json_object();
+    struct dr_sql_set s = {db, t, t->dialect, .arena = r->arena, .columns = columns};
     DR_TRY(read_set(r, json_object_get(r->json, "set"), &s, err));
     const enum dr_code rc = moment == NULL ? dr_sql_mask_survey(db, &u->survey, r->arena, err)
                                            : dr_sql_set_fix(&s, r->mask, moment, err);
     DR_TRY(rc == DR_DENIED && u->survey.is_reader ? DR_OK : rc);
+    if (moment != NULL) {
+        foresee(r, &s, moment);
+    }
     return dr_json_set(r->json, "assignments", json_string(s.text), err);
 }
 
@@ -162,14 +192,8 @@ static enum dr_code resolve(struct dr_request *r, const struct dr_survey *s, str
     const char *where = dr_json_get_string(r->json, "where");
     r->allow_scan |= !r->is_policy;
     r->whole_collection |= !r->is_policy && !dr_sql_has_name(where, "not exists") &&
-                           (dr_sql_has_name(where, "exists") ||
-                            (u->may_stop_matching && dr_sql_has_name(where, "is null")));
+                           (u->may_stop_matching || dr_sql_has_name(where, "exists"));
     r->why_alone = r->is_policy ? NULL : "another update could change its rows a second time";
-    if (!u->may_stop_matching && (r->is_policy || r->earlier_items > 0 || r->run_time_s > 0)) {
-        dr_warn(r->warnings, DR_WARN_SELECTS_MORE,
-                "updated rows may still match, and each run changes those again; let the condition "
-                "leave them out");
-    }
     DR_TRY(dr_sql_purge_resolve(r, s, err));
     return visit(r, json_object_get(r->json, "moment"), err);
 }
@@ -180,7 +204,8 @@ static enum dr_code plan(struct dr_plan *p, struct dr_err *err)
     for (size_t i = 0; i < json_array_size(list); i++) {
         dr_plan_add_scope(p, "set", "%s", json_string_value(json_array_get(list, i)));
     }
-    dr_json_put(&p->extra, "examples", json_array());
+    const struct sql_update *u = p->request->details;
+    dr_json_put(&p->extra, "examples", json_loads(u->examples ? u->examples : "[]", 0, NULL));
     return dr_sql_purge_plan(p, err);
 }
 
