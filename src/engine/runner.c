@@ -20,13 +20,12 @@ static bool owns_command(const struct dr_runner *r, const char *text)
 
 const struct dr_runner *dr_runner_find(const char *url, const char *command)
 {
-    for (size_t i = 0; dr_kinds_at(i) != NULL; i++) {
+    const struct dr_runner *found = NULL; /* that of plain children gives way to any other */
+    for (size_t i = 0; dr_kinds_at(i) && (!found || strcmp(found->name, "child") == 0); i++) {
         const struct dr_runner *r = dr_kinds_at(i)->runner;
-        if (r != NULL && (owns_url(r, url) || owns_command(r, command))) {
-            return r;
-        }
+        found = r != NULL && (owns_url(r, url) || owns_command(r, command)) ? r : found;
     }
-    return NULL;
+    return found;
 }
 
 enum dr_code dr_session_open(const struct dr_context *context, const struct dr_runner *runner,
