@@ -141,16 +141,6 @@ enum dr_code dr_op_refuse_parts(struct dr_queue *q, const struct dr_op *op, stru
     return dr_fail(err, DR_REFUSED, "show, export or restore each part%s", dr_str_text(&list));
 }
 
-enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err)
-{
-    return op->has_children
-               ? dr_fail(err, DR_REFUSED,
-                         "each part of operation %lld has its own archive; drover status %lld "
-                         "lists the parts",
-                         (long long)op->id, (long long)op->id)
-               : DR_OK;
-}
-
 enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
                           enum dr_code (*each)(void *arg, const struct dr_step *step, bool *more,
                                                struct dr_err *err),

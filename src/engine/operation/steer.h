@@ -43,7 +43,6 @@ DR_MUST enum dr_code dr_child_ids(struct dr_queue *q, int64_t parent_id, json_t 
                                   struct dr_err *err);
 /* DR_REFUSED for an operation whose archives are those of its children. */
 enum dr_code dr_op_refuse_parts(struct dr_queue *q, const struct dr_op *op, struct dr_err *err);
-DR_MUST enum dr_code dr_op_check_own_archive(const struct dr_op *op, struct dr_err *err);
 /* Call `each` for the steps of an operation, DR_S_COUNT: all; stops when *more turns false. */
 DR_MUST enum dr_code dr_each_step(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
                                   enum dr_code (*each)(void *arg, const struct dr_step *step,
