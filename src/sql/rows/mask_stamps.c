@@ -44,6 +44,14 @@ static bool has_only_times_wrong(struct masking *m, const struct sql_item *item)
     return is_back;
 }
 
+/* By an UPDATE of the trigger's own, as in SQLite. Within a second, that gives the same value. */
+static bool is_always_stamped(struct masking *m, uint32_t i)
+{
+    const struct sql_effects *e = &m->target.known->triggers.update;
+    return sql_mask_is_other(m, i) && sql_mask_may_be_stamped(m, i, true) && !e->is_conditional &&
+           sql_rows_does(e, SQL_UPDATES, m->target.table->name);
+}
+
 /* The values that the row should have; NULL if it has them. A time that has not moved may be the
  * trigger's or the application's, so it stays, and the row is listed. */
 static const struct dr_value *choose_values(struct masking *m, struct masked_row *row)
@@ -71,7 +79,8 @@ static const struct dr_value *choose_values(struct masking *m, struct masked_row
     }
     struct dr_value *value = sql_rows_alloc(&m->run, m->target.pair_count, sizeof *value);
     for (uint32_t i = 0; value != NULL && i < m->target.pair_count; i++) {
-        const bool has_moved = differs(m, i, before, row->now);
+        const bool has_moved =
+            differs(m, i, before, row->now) || (row->before != NULL && is_always_stamped(m, i));
         value[i] = has_moved && !is_edited      ? archived[i]
                    : has_moved && is_time(m, i) ? before[i]
                                                 : row->now[i];

@@ -146,14 +146,14 @@ static const char *name_range(struct dr_sql_script *x, const struct dr_sql_updat
     if (width == u->count || width / u->count >= NUMBERS_PER_ROW_MAX) {
         return width == u->count ? range : NULL;
     }
-    char *marks = memset(dr_arena_alloc(x->arena, width), '0', width);
+    char *marks = memset(dr_arena_alloc(x->arena, width), '-', width);
     for (uint64_t i = 0; i < u->count; i++) {
         marks[u->key[u->pick[i]].i - low] = '1';
     }
     const bool is_sqlite = x->dialect == DR_SQL_SQLITE;
     const char *open = x->is_pg ? "bytea" : is_sqlite ? "CAST(" : "_binary";
     const char *close = is_sqlite ? " AS BLOB)" : "";
-    return dr_sql_format(x, "%s AND substr(%s'%.*s'%s, (%s - %" PRId64 ")%s, 1) <> %s'0'%s", range,
+    return dr_sql_format(x, "%s AND substr(%s'%.*s'%s, (%s - %" PRId64 ")%s, 1) <> %s'-'%s", range,
                          open, (int)width, marks, close, u->integer_key, low - 1,
                          x->is_pg ? "::int" : "", open, close);
 }
