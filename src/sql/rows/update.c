@@ -238,7 +238,7 @@ static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
         dr_sql_add_where(&x->text, w->u->where);
     }
     if (x->dialect == DR_SQL_MARIADB) { /* the limit keeps it from locking the row after them */
-        dr_str_addf(&x->text, " ORDER BY %s LIMIT %" PRIu64, w->key_names, upto - from);
+        dr_str_addf(&x->text, " LIMIT %" PRIu64, upto - from);
         x->setting.enter = dr_sql_format(
             x,
             "SET @drover_mode = @@sql_mode, @drover_wait = @@innodb_lock_wait_timeout, sql_mode = "
