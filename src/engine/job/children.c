@@ -203,7 +203,8 @@ static enum dr_code plan_child(const struct call *c, const json_t *job, enum pur
     const uint64_t limit = dr_json_get_count(tuning, "max_items");
     (void)json_object_del(tuning, "max_items");
     DR_TRY(prepare(c->context, job, tuning, c->lease->op_id, purpose, p, err));
-    if (json_object_get(job, "max_items") != NULL && p->request->max_items == 0) {
+    if (json_is_integer(json_object_get(job, "max_items")) && p->request != NULL &&
+        p->request->max_items == 0) {
         p->request->tuning.max_items = limit; /* jobs with "max_items": 0 share their parent's */
     }
     DR_TRY(confirm_store(c, job, p, err));

@@ -291,7 +291,7 @@ enum dr_code dr_sql_purge_survey_fixed(const struct dr_request *r, struct dr_sto
     struct dr_sql_selection selection = {.history_table = dot != NULL ? dot + 1 : history};
     const bool is_update = dr_mask_is_update(r->mask);
     bool names_key = dr_url_is_file(r->store_url) || is_update;
-    selection.may_move = is_update && (*survey)->sql != NULL && !(*survey)->sql->is_by_key;
+    selection.may_move = is_update && !(*survey)->sql->is_by_key;
     DR_AUTO(json) json_t *extra = NULL;
     DR_TRY(dr_json_parse("survey", (*survey)->extra, strlen((*survey)->extra), &extra, err));
     json_t *moment = json_object_get(extra, "moment");
