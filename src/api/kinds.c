@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* GET /kinds and /stores: what a job may name. Runs in the connection's thread. */
+#include <string.h>
+
 #include "api/api_private.h"
 #include "base/json_build.h"
 #include "base/named.h"
@@ -15,11 +17,21 @@ static const char *const type_names[] = {
     [DR_OPT_QUERY] = "json",
 };
 
+/* A hidden option that no listed one stands for. */
+static bool is_refused(const struct dr_form *form, const struct dr_option *o)
+{
+    bool is_alone = o->is_hidden && o->key != NULL;
+    for (const struct dr_option *p = form->options; is_alone && p->name != NULL; p++) {
+        is_alone = p->is_hidden || p->key == NULL || strcmp(p->key, o->key) != 0;
+    }
+    return is_alone;
+}
+
 static json_t *command_json(const struct dr_form *form)
 {
     json_t *options = json_array();
     for (const struct dr_option *o = form->options; o->name != NULL; o++) {
-        if (o->type == DR_OPT_ALIAS) {
+        if (o->type == DR_OPT_ALIAS || is_refused(form, o)) {
             continue;
         }
         json_t *one =

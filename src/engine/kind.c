@@ -46,6 +46,12 @@ const char *dr_kinds_names(void)
     return names;
 }
 
+bool dr_kinds_is_update(const char *name)
+{
+    const struct dr_kind *kind = dr_kinds_find(name);
+    return kind != NULL && kind->is_update;
+}
+
 const struct dr_kind_words *dr_kinds_words(const char *name)
 {
     static const struct dr_kind_words general = {"delete", "deletes", "deleted", "items"};

@@ -55,6 +55,7 @@ struct dr_kind {
     const char *fixed_store;      /* the store of all its jobs; NULL: the job names it */
     bool has_own_database;        /* `parse` sets r->database; otherwise the job names it */
     bool needs_spec;      /* the store surveys by the job's JSON, not by database and filter */
+    bool is_update;       /* it computes new values, and archives only some columns */
     bool keeps_order;     /* the order of keys in the job's JSON has a meaning */
     size_t details_bytes; /* size of r->details, which `parse` receives zeroed */
 
@@ -102,6 +103,7 @@ struct dr_kind {
 void dr_kinds_register(const struct dr_kind *const *list);
 const struct dr_kind *dr_kinds_find(const char *name); /* NULL: unknown */
 const struct dr_kind *dr_kinds_at(size_t i);           /* NULL after the last one */
+bool dr_kinds_is_update(const char *name);
 /* All names, separated by spaces. */
 const char *dr_kinds_names(void);
 /* The words of a kind; general ones if the name is unknown. */

@@ -12,7 +12,7 @@ const NAMES_SHOWN = 5;
 // By the first word of a kind's name. All other kinds are under ''.
 const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ['mongodb', 'MongoDB'], ['redis', 'Redis'], ['qdrant', 'Qdrant'],
   ['s3', 'S3'], ['table', 'Sharded tables']]);
-const EVERYDAY = ['purge', 'mask', 'update', 'erase', 'restore'];
+const EVERYDAY = ['purge', 'update', 'mask', 'erase', 'restore'];
 
 function inputFor({name, type, repeatable, required, placeholder}) {
   const list = placeholder === 'URL' && 'stores';

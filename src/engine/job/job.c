@@ -14,6 +14,7 @@
 #include "base/words.h"
 #include "engine/custody/mark.h"
 #include "engine/job/promise.h"
+#include "engine/kind.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
 #include "engine/operation/retired.h"
@@ -528,11 +529,10 @@ static enum dr_code refuse_unfinished(void *arg, const struct dr_op *op, struct 
     DR_TRY(dr_job_read_summary(a->queue, op->id, &summary, err));
     json_t *own = json_object_get(a->job->plan->facts, "changes"),
            *other = json_object_get(json_object_get(summary, "layout"), "changes");
-    bool overlaps = own != NULL
-                        ? strcmp(op->kind, "sql.update") == 0 && json_object_get(own, op->target)
-                        : json_object_get(other, dr_request_target(r)) ||
-                              (strcmp(op->kind, r->kind->name) == 0 &&
-                               strcmp(op->target, dr_request_target(r)) == 0);
+    bool overlaps = own != NULL ? dr_kinds_is_update(op->kind) && json_object_get(own, op->target)
+                                : json_object_get(other, dr_request_target(r)) ||
+                                      (strcmp(op->kind, r->kind->name) == 0 &&
+                                       strcmp(op->target, dr_request_target(r)) == 0);
     for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
         overlaps |= json_object_get(other, json_object_iter_key(at)) != NULL;
     }

@@ -13,7 +13,7 @@ static const struct dr_option options[] = {
     DR_OPTIONS_IDEMPOTENCY,
     {"dry-run", NULL, "only show the plan", .type = DR_OPT_FLAG},
     DR_OPTION_VERBOSE,
-    {"archive-days", "DAYS", "keep what was deleted this long (default 30)", DR_OPT_DAYS,
+    {"archive-days", "DAYS", "keep the archive this long (default 30)", DR_OPT_DAYS,
      .key = "archive_days"},
     {"note", "TEXT", "a remark for the certificate, such as the request's number", DR_OPT_TEXT,
      .key = "note"},

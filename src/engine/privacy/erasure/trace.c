@@ -6,6 +6,7 @@
 
 #include "archive/keys/keys.h"
 #include "base/hash.h"
+#include "engine/kind.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
@@ -68,7 +69,7 @@ enum dr_code dr_erasure_oldest_archive(struct dr_queue *q, dr_wall_ms *at_out, s
 
 static enum dr_code note_update(void *names, const struct dr_op *op, struct dr_err *err)
 {
-    const bool is_update = strcmp(op->kind, "sql.update") == 0 && !op->is_archive_expired;
+    const bool is_update = dr_kinds_is_update(op->kind) && !op->is_archive_expired;
     dr_str_add(names, is_update && !strstr(dr_str_text(names), op->target) ? op->target : "");
     return DR_OK;
 }

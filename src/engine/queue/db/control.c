@@ -7,6 +7,7 @@
 
 #include "archive/keys/keys.h"
 #include "base/fault.h"
+#include "engine/kind.h"
 #include "engine/queue/children.h"
 #include "engine/queue/db/queue_private.h"
 
@@ -323,7 +324,7 @@ static enum dr_code check_family(struct dr_queue *q, const struct dr_op *op,
     int64_t is_back = 0;
     /* An update's position is in its archive, so a step that was undone cannot start again. */
     if (wish != NULL && wish->to_step != 0 &&
-        (op->has_children || op->parent_id != 0 || strcmp(op->kind, "sql.update") == 0)) {
+        (op->has_children || op->parent_id != 0 || dr_kinds_is_update(op->kind))) {
         return refuse(op, "can only be rolled back as a whole", err);
     }
     if (op->parent_id == 0) {

@@ -218,6 +218,7 @@ const struct dr_kind dr_sql_update_kind = {
     .form = &form,
     .keys = dr_sql_purge_keys,
     .has_own_database = true,
+    .is_update = true,
     .needs_spec = true,
     .details_bytes = sizeof(struct sql_update),
     .parse = parse,
