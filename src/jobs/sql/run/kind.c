@@ -390,7 +390,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
 static const struct dr_option options[] = {
     DR_OPTION_STORE,
     {"file", "FILE", "read the statements from this file", .type = DR_OPT_TEXT},
-    {"with-children", NULL, "also delete all rows that depend on deleted ones", DR_OPT_FLAG,
+    {"with-children", NULL, "also delete all rows that depend on the chosen ones", DR_OPT_FLAG,
      .key = "with_children", .traits = DR_KEY_PLAIN},
     DR_OPTION_SQL_REPLICA,
     DR_OPTIONS_SQL_GUARDS,
