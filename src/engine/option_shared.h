@@ -28,6 +28,10 @@
      DR_OPT_FLAG, .key = "reclaim", .traits = DR_KEY_PLAIN, .safe_edit = DR_EDIT_ANY}
 
 #define DR_OPTIONS_SPEED \
+    {"max-delay", "TIME", "how much longer the application's slow requests may take, as 10ms", \
+     DR_OPT_MS, .key = "tuning.max_delay_ms"}, \
+    {"throttle-query", "SQL", "wait while this query returns more than 0", DR_OPT_TEXT, \
+     .key = "tuning.throttle_query"}, \
     {"rate", "N", "items per second over all nodes, 0 for no limit", DR_OPT_U64, \
      .key = "tuning.rate"}, \
     {"batch-min", "N", "minimum items per batch", DR_OPT_U64, \

@@ -13,6 +13,7 @@
     X(OLD_SNAPSHOT, "old_snapshot")                                                                \
     X(VACUUM, "vacuum")                                                                            \
     X(LOCK_WAITS, "lock_waits")                                                                    \
+    X(THROTTLE_QUERY, "throttle_query")                                                            \
     X(LOADING, "loading")                                                                          \
     X(FORK, "fork")                                                                                \
     X(LATENCY, "latency")                                                                          \

@@ -115,6 +115,12 @@ enum dr_code dr_store_health(struct dr_store *s, const char *node, struct dr_hea
     return s->ops->health(s->impl, node, out, err);
 }
 
+enum dr_code dr_store_ping(struct dr_store *s, struct dr_err *err)
+{
+    return s->ops->ping != NULL ? s->ops->ping(s->impl, err)
+                                : dr_fail(err, DR_UNSUPPORTED, "this store cannot be pinged");
+}
+
 enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range, uint64_t *rows_out,
                             struct dr_err *err)
 {

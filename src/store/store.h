@@ -351,6 +351,8 @@ struct dr_health {
     uint64_t wait_hint_ms; /* when not ok: ask again after */
     bool has_clients;      /* others are at work there, so the steps should hold back */
     bool cleans_up_later;  /* much of a batch's work follows its commit, in the background */
+    int64_t requests;      /* a counter of what those others have done */
+    const char *ping_url;  /* of the store that they use, or NULL; valid until the next call */
 };
 
 struct dr_shard_ops;     /* shards/shard.h */
@@ -376,7 +378,10 @@ struct dr_store_ops {
     enum dr_code (*erase)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
-                         struct dr_err *err);                /* optional */
+                         struct dr_err *err);             /* optional */
+    enum dr_code (*ping)(void *impl, struct dr_err *err); /* optional */
+    enum dr_code (*gauge)(void *impl, const char *query, double *out,
+                          struct dr_err *err);               /* optional */
     enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
     void (*rest)(void *impl);                                /* optional */
     enum dr_code (*probe)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
@@ -455,6 +460,11 @@ DR_MUST enum dr_code dr_store_epoch(struct dr_store *s, const char *collection, 
                                     struct dr_err *err);
 DR_MUST enum dr_code dr_store_health(struct dr_store *s, const char *node, struct dr_health *out,
                                      struct dr_err *err);
+/* The smallest request, in one round trip. Its time shows how long the store makes others wait. */
+DR_MUST enum dr_code dr_store_ping(struct dr_store *s, struct dr_err *err);
+/* The number that a user's query returns. DR_UNSUPPORTED if the store has no such queries. */
+DR_MUST enum dr_code dr_store_gauge(struct dr_store *s, const char *query, double *out,
+                                    struct dr_err *err);
 /* Exact number of items of the range. DR_UNSUPPORTED without DR_CAN_COUNT. */
 DR_MUST enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range,
                                     uint64_t *rows_out, struct dr_err *err);

@@ -98,6 +98,7 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
     (void)dr_jr_size(jr, "batch_bytes_max", false, BATCH_BYTES_MIN, BATCH_BYTES_MAX,
                      &t->batch_bytes_max);
     (void)dr_jr_span(jr, "batch_target_ms", false, 1, 1, BATCH_MS_MAX, &t->batch_target_ms);
+    (void)dr_jr_span(jr, "max_delay_ms", false, 1, 0, BATCH_MS_MAX, &t->max_delay_ms);
     (void)dr_jr_span(jr, "fence_ms", false, 1, FENCE_MS_MIN, FENCE_MS_MAX, &t->fence_ms);
     (void)dr_jr_count(jr, "max_items", false, 0, INT64_MAX, &t->max_items);
     (void)dr_jr_real(jr, "sleep_ratio", false, 0, SLEEP_RATIO_MAX, &t->sleep_ratio);
@@ -189,6 +190,9 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
     dr_json_put(&o, "timezone", json_string(dr_zone_name(&t->zone)));
     if (t->fence_ms > 0) {
         dr_json_put(&o, "fence_ms", json_integer((json_int_t)t->fence_ms));
+    }
+    if (t->max_delay_ms > 0) {
+        dr_json_put(&o, "max_delay_ms", json_integer((json_int_t)t->max_delay_ms));
     }
     if (t->throttle_rollback) {
         dr_json_put(&o, "throttle_rollback", json_true());

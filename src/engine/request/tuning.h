@@ -25,7 +25,7 @@ struct dr_quiet {
     uint16_t upto_min; /* 1..1440; <= from_min: ends on the next day */
 };
 
-enum { DR_BATCH_TARGET_MS_USUAL = 500 };
+enum { DR_BATCH_TARGET_MS_USUAL = 500, DR_THROTTLE_QUERY_BYTES = 4096 };
 
 struct dr_tuning {
     uint64_t rate_items_s;    /* 0: no limit; over the whole operation */
@@ -35,6 +35,7 @@ struct dr_tuning {
     uint64_t batch_target_ms; /* default 500 */
     uint64_t max_items;       /* 0: no limit; the operation stops (paused, with reason) beyond it */
     uint64_t fence_ms;        /* how long a switch may block writes; 0: as planned */
+    uint64_t max_delay_ms;    /* that slow requests of others may suffer; 0: hardly any */
     double sleep_ratio;       /* sleep this times the batch's duration after each; default 0 */
     uint32_t per_node;        /* steps at once per node; default 1 */
     uint32_t lanes;           /* steps at once over all nodes; 0: no limit */
@@ -43,6 +44,7 @@ struct dr_tuning {
     struct dr_zone zone;      /* of the quiet hours */
     uint32_t quiet_count;
     struct dr_quiet quiet[DR_QUIET_MAX];
+    char throttle_query[DR_THROTTLE_QUERY_BYTES]; /* wait while it returns more than 0; or "" */
 };
 
 /* The zone is UTC, as in a stored tuning that names none; a new job gets the local zone. */
