@@ -157,7 +157,8 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     /* A limit on erasing must not hold up the rollback that it may have prompted. */
     bool is_rollback = op->wish == DR_WISH_ROLLBACK;
     if (is_rollback && !o->tuning.throttle_rollback) {
-        o->tuning.rate_items_s = 0;
+        o->tuning.rate_items_s = o->tuning.max_delay_ms = 0;
+        o->tuning.throttle_query[0] = '\0';
         o->tuning.sleep_ratio = 0;
         o->tuning.quiet_count = 0;
     }
