@@ -312,6 +312,13 @@ static void set_waiting(enum dr_cause cause, const char *reason, struct dr_waiti
     dr_copy_text(out->reason, sizeof out->reason, reason);
 }
 
+/* The last answer stands until the next one, which is due at held_until. */
+static bool is_held_by_query(const struct op_control *o)
+{
+    return o->held_cause == DR_CAUSE_BRAKE && o->tuning.throttle_query[0] != '\0' &&
+           !o->claim.is_resting;
+}
+
 /* Leaves the zeroed *out alone if the operation is not waiting. */
 static void find_waiting(struct dr_control *c, const struct op_control *o, struct dr_waiting *out)
 {
@@ -331,8 +338,9 @@ static void find_waiting(struct dr_control *c, const struct op_control *o, struc
                                l->waiting.reason);
             }
         }
-        if (out->cause == DR_CAUSE_NONE && o->held_until > now) {
+        if (out->cause == DR_CAUSE_NONE && (o->held_until > now || is_held_by_query(o))) {
             set_waiting(o->held_cause, o->held_reason, out);
+            out->brake = DR_BRAKE_THROTTLE_QUERY; /* read only with DR_CAUSE_BRAKE */
         }
     }
 }
@@ -435,7 +443,8 @@ bool dr_control_may_start(void *arg, int64_t op_id, const char *store_url, const
         (o != NULL && o->claim.term == atomic_load(&c->term) && !o->claim.is_declined);
     bool may = is_admitted && c->global_reason[0] == '\0' &&
                (l == NULL || l->until <= dr_mono_now()) &&
-               (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0)));
+               (o == NULL || (o->guard_cause == DR_CAUSE_NONE && !is_quiet(o, NULL, 0) &&
+                              !(is_held_by_query(o) && o->held_until > dr_mono_now())));
     (void)pthread_mutex_unlock(&c->mutex);
     return may;
 }
