@@ -205,10 +205,12 @@ static enum dr_code find_or_store(struct dr_call *c, struct dr_prepared *p, cons
         c->place = DR_AT_DATA;
         DR_TRY(dr_job_find(c->api->serve->queue, key, asked, &op_id, err));
     }
+    c->place = DR_AT_NOTHING;
     if (op_id != 0) {
+        const json_t *query = json_object_get(json_object_get(asked, "tuning"), "throttle_query");
+        DR_TRY(query == NULL ? DR_OK : dr_call_need(c, DR_ROLE_ADMIN, "a throttle query", err));
         return answer_op(c, op_id, true, err);
     }
-    c->place = DR_AT_NOTHING;
     DR_TRY(parse_job(c, p->job, asked, p, err));
     if (p->request->irreversible) {
         DR_TRY(may_be_irreversible(c, is_configured, err));

@@ -593,7 +593,8 @@ static const char *find_nearest(const struct dr_jr *r, const char *key)
     const char *nearest = NULL;
     size_t best = DISTANCE_MAX + 1;
     for (unsigned i = 0; i < r->known_count; i++) {
-        size_t distance = edit_distance(key, r->known[i]);
+        const char *rest = strstr(r->known[i], key) == r->known[i] ? r->known[i] + strlen(key) : "";
+        size_t distance = strcmp(rest, "_ms") == 0 ? 1 : edit_distance(key, r->known[i]);
         if (distance < best && distance < strlen(r->known[i])) {
             best = distance;
             nearest = r->known[i];

@@ -145,7 +145,7 @@ static const char *wanted_instead(const struct dr_option *o, const char *text)
     case DR_OPT_DAYS:
         return dr_option_parse_number(o, text, &u) ? NULL : "whole days, such as 30, 30d or 2w";
     case DR_OPT_MS:
-        return dr_option_parse_number(o, text, &u) ? NULL : "a duration such as 500ms or 2s";
+        return dr_option_parse_number(o, text, &u) ? NULL : "whole milliseconds, as 10ms or 2s";
     }
     return NULL;
 }

@@ -121,6 +121,13 @@ enum dr_code dr_store_ping(struct dr_store *s, struct dr_err *err)
                                 : dr_fail(err, DR_UNSUPPORTED, "this store cannot be pinged");
 }
 
+enum dr_code dr_store_gauge(struct dr_store *s, const char *query, double *out, struct dr_err *err)
+{
+    return s != NULL && s->ops->gauge != NULL
+               ? s->ops->gauge(s->impl, query, out, err)
+               : dr_fail(err, DR_UNSUPPORTED, "only a job on SQL rows can have one");
+}
+
 enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range, uint64_t *rows_out,
                             struct dr_err *err)
 {

@@ -36,6 +36,8 @@ static enum dr_code refuse_survey(void *impl, const char *database, const struct
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
+    struct sharded_store *s = impl;
+    dr_copy_text(s->gauged, sizeof s->gauged, collection);
     *epoch_out = 0;
     return DR_OK;
 }
@@ -63,6 +65,21 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     return rc;
 }
 
+static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+{
+    struct sharded_store *s = impl;
+    DR_TRY(sharded_begin(s, s->gauged, err));
+    for (uint32_t i = 0; i < sharded_count(s); i++) {
+        for (uint32_t copy = 0; copy < sharded_copies(s, i); copy++) {
+            DR_TRY(sharded_open(s, i, copy, NULL, &(struct sharded_copy){0}, err));
+        }
+    }
+    for (const struct sharded_node *n = s->nodes; n != NULL; n = n->next) {
+        DR_TRY(sharded_end(s, dr_store_gauge(n->store, query, out, err), err));
+    }
+    return DR_OK;
+}
+
 const struct dr_store_ops *dr_store_sharded_ops(void)
 {
     static const struct dr_store_ops ops = {
@@ -74,6 +91,7 @@ const struct dr_store_ops *dr_store_sharded_ops(void)
         .survey_spec = sharded_survey,
         .epoch = read_epoch,
         .health = read_health,
+        .gauge = gauge,
         .count = sharded_count_rows,
         .scan = sharded_scan,
         .erase = sharded_erase,

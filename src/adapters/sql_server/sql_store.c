@@ -10,6 +10,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "sql/db/identity.h"
+#include "sql/select/select.h"
 
 static void close_store(void *impl)
 {
@@ -154,8 +155,12 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 
 static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_err *err)
 {
-    const struct sql_store *s = impl;
-    return dr_sql_table_measure(s->db, size, err);
+    return dr_sql_table_measure(((struct sql_store *)impl)->db, size, err);
+}
+
+static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+{
+    return dr_sql_gauge(((struct sql_store *)impl)->db, query, out, err);
 }
 
 #define OPS(name, legacy_form, shard_ops)                                                          \
@@ -169,7 +174,7 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
         .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
         .survey_spec = sql_store_survey_spec, .shard = (shard_ops), .identify = identify,          \
         .measure = measure, .check_undo = sql_store_check_undo, .legal = &sql_store_legal_ops,     \
-        .partition = &sql_store_partition_ops,                                                     \
+        .partition = &sql_store_partition_ops, .gauge = gauge,                                     \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

@@ -16,8 +16,9 @@
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/file.h"
 #include "base/url.h"
+#include "sql/select/select.h"
 
-enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000 };
+enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000, GAUGE_MS = 2000, GAUGE_STEPS = 1000 };
 
 static const uint64_t disk_free_bytes_min = UINT64_C(64) << 20;
 static const uint64_t wal_bytes_max = UINT64_C(512) << 20;
@@ -79,11 +80,9 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
 
 static uint64_t bytes_of_wal(const char *path)
 {
-    char wal[4096];
+    DR_AUTO(free) char *wal = dr_asprintf("%s-wal", path);
     struct stat st;
-    int length = snprintf(wal, sizeof wal, "%s-wal", path);
-    bool is_there = length > 0 && (size_t)length < sizeof wal && stat(wal, &st) == 0;
-    return is_there ? (uint64_t)st.st_size : 0;
+    return stat(wal, &st) == 0 ? (uint64_t)st.st_size : 0;
 }
 
 static enum dr_code read_health(void *impl, const char *node, struct dr_health *out,
@@ -183,6 +182,22 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
     return dr_sql_table_measure(n->db, size, err);
 }
 
+static int is_overdue(void *deadline)
+{
+    return dr_mono_now() > *(dr_mono_ms *)deadline;
+}
+
+static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+{
+    struct sqlite_node *n = ((struct sqlite_store *)impl)->layout;
+    dr_mono_ms deadline = dr_mono_now() + GAUGE_MS;
+    DR_TRY(n == NULL ? sqlite_node_find(impl, "main", &n, err) : DR_OK);
+    sqlite3_progress_handler(n->sql.db, GAUGE_STEPS, is_overdue, &deadline);
+    const enum dr_code rc = dr_sql_gauge(n->db, query, out, err);
+    sqlite3_progress_handler(n->sql.db, 0, NULL, NULL);
+    return rc != DR_OK && is_overdue(&deadline) ? dr_fail(err, DR_BUSY, "it timed out") : rc;
+}
+
 static const struct dr_store_ops ops = {
     .scheme = "sqlite",
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
@@ -193,6 +208,7 @@ static const struct dr_store_ops ops = {
     .survey = sqlite_survey,
     .epoch = read_epoch,
     .health = read_health,
+    .gauge = gauge,
     .count = sqlite_count,
     .scan = sqlite_scan,
     .erase = sqlite_erase,

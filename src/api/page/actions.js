@@ -48,6 +48,7 @@ function stop(op) {
 const numberOrUnits = text => (text === '' || Number.isNaN(Number(text)) ? text : Number(text));
 const TUNING = [
   {key: 'rate', name: 'Rate', help: 'Items a second, such as 5k; 0 for no limit'},
+  {key: 'max_delay_ms', name: 'Max delay', help: 'For slow requests, such as 10ms', parse: text => numberOrUnits(text) || 0},
   {key: 'sleep_ratio', name: 'Rest', help: 'After a batch, times its duration'},
   {key: 'batch_items_max', name: 'Largest batch', help: 'Items'},
   {key: 'batch_target_ms', name: 'Batch time', help: 'Milliseconds to aim for'},
@@ -58,12 +59,14 @@ const TUNING = [
   {key: 'timezone', name: 'Time zone', help: 'Such as Europe/Berlin', parse: String},
   {key: 'priority', name: 'Priority', help: 'From -100 to 100'},
   {key: 'max_items', name: 'Item limit', help: 'Pause beyond this; 0 for no limit', role: 'admin'},
+  {key: 'throttle_query', name: 'Throttle query', help: 'Wait while it returns more than 0', parse: String, role: 'admin'},
 ];
 
 async function tune(op) {
   const {tuning} = await get(`operations/${op.id}/plan`);
   const settings = TUNING.filter(({role = 'operate'}) => may(role)).map(
-    setting => ({...setting, input: h('input', {...VERBATIM, value: [tuning[setting.key]].flat().join('; ')})}));
+    setting => ({...setting, input: setting.key === 'throttle_query' ? h('textarea', VERBATIM, tuning.throttle_query ?? '')
+      : h('input', {...VERBATIM, value: [tuning[setting.key]].flat().join('; ')})}));
   const changes = () => settings
     .filter(({input}) => input.value !== input.defaultValue)
     .map(({key, input, parse = numberOrUnits}) => [key, parse(input.value.trim())]);

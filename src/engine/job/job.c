@@ -46,9 +46,7 @@ static json_t *with_defaults(const struct dr_job_rules *rules, json_t *job)
         return merged;
     }
     json_t *tuning = json_copy((json_t *)rules->defaults);
-    if (own != NULL) {
-        (void)json_object_update(tuning, own);
-    }
+    (void)json_object_update(tuning, own);
     dr_json_put(&merged, "tuning", tuning);
     return merged;
 }
@@ -179,10 +177,7 @@ static enum dr_code survey(struct dr_prepared *p, struct dr_err *err)
         return survey_store(p, err);
     }
     DR_AUTO(free) char *spec = dr_request_json_text(p->request);
-    if (spec == NULL) {
-        return dr_fail_text(err);
-    }
-    return s->runner->survey(s->impl, spec, &p->survey, err);
+    return spec == NULL ? dr_fail_text(err) : s->runner->survey(s->impl, spec, &p->survey, err);
 }
 
 /* Checks that the store understands a command before it is stored. */
@@ -311,6 +306,10 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     DR_TRY(dr_request_guard(p->request, &rules->protect, err)); /* the survey may bring names */
     DR_TRY(check_live(context, p, false, err));
     DR_TRY(dr_protect_check_job(p->request, &rules->protect, err));
+    const char *query = p->request->tuning.throttle_query, *target = dr_request_target(p->request);
+    if (query[0] != '\0' && p->parent_id == 0 && !p->request->is_preview) { /* a child waits */
+        DR_TRY(dr_steer_ask(p->session.store, target, query, &(double){0}, err));
+    }
     uint32_t can = p->session.store == NULL ? 0 : dr_store_can(p->session.store);
     DR_TRY(dr_plan_make(p->request, p->survey, can, &p->plan, err));
     DR_TRY(dr_legal_hold_plan(p->plan, p->session.store, err));
@@ -398,9 +397,8 @@ json_t *dr_job_nothing_due_json(const struct dr_prepared *p)
     json_t *result = empty_op_json(p);
     int bad = json_object_update_new(result, summary);
     bad |= json_object_update_new(result, dr_selection_of_job(p->request->kind, p->request->json));
-    bad |= json_object_set_new(result, "id", json_null());
-    bad |= json_object_set_new(result, "operation", json_null());
-    bad |= json_object_set_new(result, "verdict", json_null());
+    bad |=
+        json_object_update_new(result, json_pack("{s:n, s:n, s:n}", "id", "operation", "verdict"));
     if (bad != 0) {
         json_decref(result);
         return NULL;

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "engine/address/address.h"
 #include "engine/queue/children.h"
 #include "engine/queue/history.h"
 #include "engine/secrecy/secrecy.h"
+#include "store/sharded.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
@@ -30,36 +32,55 @@ enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_t
 
 /* Setting a limit during a rollback asks for a throttled rollback. The purge's other limits do not
  * come back with it, except in a partial rollback, after which the purge needs them again. */
-static enum dr_code adapt_to_rollback(struct dr_queue *q, int64_t op_id, const json_t *changes,
-                                      struct dr_tuning *tuning, struct dr_err *err)
+static void adapt_to_rollback(const struct dr_op *op, const json_t *changes,
+                              struct dr_tuning *tuning)
 {
-    struct dr_op op;
-    bool sets_limit = json_object_get(changes, "rate") != NULL ||
-                      json_object_get(changes, "sleep_ratio") != NULL ||
-                      json_object_get(changes, "quiet") != NULL;
+    bool sets_limit = json_object_get(changes, "rate") || json_object_get(changes, "sleep_ratio") ||
+                      json_object_get(changes, "quiet") ||
+                      json_object_get(changes, "max_delay_ms") ||
+                      json_object_get(changes, "throttle_query");
     if (!sets_limit || tuning->throttle_rollback) {
-        return DR_OK;
+        return;
     }
-    DR_TRY(dr_queue_op(q, op_id, &op, err));
-    tuning->throttle_rollback = op.wish == DR_WISH_ROLLBACK || op.count[DR_S_UNDOING] > 0;
-    if (tuning->throttle_rollback && op.rollback_to == 0 &&
+    tuning->throttle_rollback = op->wish == DR_WISH_ROLLBACK || op->count[DR_S_UNDOING] > 0;
+    if (tuning->throttle_rollback && op->rollback_to == 0 &&
         json_object_get(changes, "throttle_rollback") == NULL) {
-        tuning->rate_items_s = 0;
+        tuning->rate_items_s = tuning->max_delay_ms = 0;
+        tuning->throttle_query[0] = '\0';
         tuning->sleep_ratio = 0;
         tuning->quiet_count = 0;
     }
-    return DR_OK;
+}
+
+enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char *query,
+                          double *out, struct dr_err *err)
+{
+    if (store != NULL && strcmp(dr_store_url(store), DR_SHARDED_URL) == 0) {
+        DR_TRY(dr_store_epoch(store, target, &(uint64_t){0}, err)); /* chooses the table's nodes */
+    }
+    enum dr_code rc = dr_store_gauge(store, query, out, err);
+    rc = rc == DR_OK || rc == DR_UNREACHABLE ? rc : DR_INPUT;
+    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "the throttle query failed: %s", err->msg);
 }
 
 enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,
                            const char *path, const char *by, json_t **whole_out, struct dr_err *err)
 {
+    struct dr_op op;
     struct dr_tuning tuning;
     *whole_out = NULL;
     DR_TRY(dr_steer_read_tuning(q, op_id, &tuning, err));
-    DR_TRY(adapt_to_rollback(q, op_id, changes, &tuning, err));
-    if (changes != NULL) {
-        DR_TRY(dr_tuning_parse(changes, path, &tuning, err));
+    DR_TRY(dr_queue_op(q, op_id, &op, err));
+    adapt_to_rollback(&op, changes, &tuning);
+    DR_TRY(changes == NULL ? DR_OK : dr_tuning_parse(changes, path, &tuning, err));
+    if (json_string_length(json_object_get(changes, "throttle_query")) > 0) {
+        const struct dr_lease l = {.op_id = op_id, .store_url = op.store_url};
+        struct dr_session s = {0};
+        DR_TRY(dr_runner_find(op.store_url, NULL) ? DR_OK : dr_address_open(q, NULL, &l, &s, err));
+        const enum dr_code rc =
+            dr_steer_ask(s.store, op.target, tuning.throttle_query, &(double){0}, err);
+        dr_session_close(&s);
+        DR_TRY(rc);
     }
     DR_AUTO(json) json_t *whole = dr_tuning_to_json(&tuning);
     DR_AUTO(free) char *text = whole != NULL ? dr_json_text(whole) : NULL;
@@ -115,11 +136,10 @@ enum dr_code dr_each_child(struct dr_queue *q, int64_t parent_id,
     while (true) {
         DR_TRY(dr_queue_next_child(q, parent_id, 0, child->id, child, err));
         if (child->id == 0) {
-            break;
+            return DR_OK;
         }
         DR_TRY(each(arg, child, err));
     }
-    return DR_OK;
 }
 
 static enum dr_code add_id(void *ids, const struct dr_op *child, struct dr_err *err)

@@ -11,6 +11,7 @@
 #include "engine/queue/queue.h"
 #include "engine/request/tuning.h"
 
+struct dr_store;
 enum { DR_WALK_PAGE = 256 }; /* operations, when all are read */
 
 /* Whether somebody approved it. Pausing or stopping a plan does not approve it. */
@@ -18,6 +19,9 @@ bool dr_op_is_approved(const struct dr_op *op);
 /* The stored tuning of an operation. */
 DR_MUST enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,
                                           struct dr_err *err);
+/* Raises *out to the answer to a throttle query. A NULL store is refused. Blocks. */
+DR_MUST enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char *query,
+                                  double *out, struct dr_err *err);
 /* Change what the object `changes` names (NULL: only read) and give the whole tuning; `path` is
  * shown in messages. Release *whole_out with json_decref. Durable when something changes. */
 DR_MUST enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,

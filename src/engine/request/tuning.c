@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/json_build.h"
@@ -74,10 +73,7 @@ static void read_quiet(struct dr_jr *jr, struct dr_tuning *t)
 static void read_timezone(struct dr_jr *jr, struct dr_tuning *t)
 {
     const char *text = NULL;
-    if (!dr_jr_string(jr, "timezone", false, &text)) {
-        return;
-    }
-    if (!dr_zone_load(text, &t->zone)) {
+    if (dr_jr_string(jr, "timezone", false, &text) && !dr_zone_load(text, &t->zone)) {
         char shown[SHOWN_BYTES];
         jr->rc = dr_fail(jr->err, DR_INPUT,
                          "%s.timezone: expected a name from the tzdata package such as "
@@ -112,6 +108,12 @@ static void read_numbers(struct dr_jr *jr, struct dr_tuning *t)
 
 static void read_keys(struct dr_jr *jr, struct dr_tuning *t)
 {
+    const char *query = NULL;
+    if (dr_jr_string(jr, "throttle_query", false, &query) &&
+        snprintf(t->throttle_query, DR_THROTTLE_QUERY_BYTES, "%s", query) >=
+            DR_THROTTLE_QUERY_BYTES) {
+        jr->rc = dr_fail(jr->err, DR_INPUT, "%s.throttle_query: too long; use a view", jr->path);
+    }
     read_numbers(jr, t);
     (void)dr_jr_bool(jr, "throttle_rollback", false, &t->throttle_rollback);
     read_quiet(jr, t);
@@ -132,7 +134,9 @@ enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err)
                            job->path, jr.known[i]);
         }
     }
-    return DR_OK;
+    return json_object_get(job->object, "max_delay") == NULL
+               ? DR_OK
+               : dr_fail(err, DR_INPUT, "%s: write \"max_delay_ms\" under \"tuning\"", job->path);
 }
 
 enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct dr_tuning *t,
@@ -168,22 +172,14 @@ static json_t *quiet_to_json(const struct dr_tuning *t)
 json_t *dr_tuning_to_json(const struct dr_tuning *t)
 {
     json_t *o = json_object();
-    const struct {
-        const char *key;
-        uint64_t value;
-    } rows[] = {
-        {"rate", t->rate_items_s},
-        {"batch_items_min", t->batch_items_min},
-        {"batch_items_max", t->batch_items_max},
-        {"batch_bytes_max", t->batch_bytes_max},
-        {"batch_target_ms", t->batch_target_ms},
-        {"max_items", t->max_items},
-        {"per_node", t->per_node},
-        {"lanes", t->lanes},
-    };
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        dr_json_put(&o, rows[i].key, json_integer((json_int_t)rows[i].value));
-    }
+    dr_json_put(&o, "rate", json_integer((json_int_t)t->rate_items_s));
+    dr_json_put(&o, "batch_items_min", json_integer((json_int_t)t->batch_items_min));
+    dr_json_put(&o, "batch_items_max", json_integer((json_int_t)t->batch_items_max));
+    dr_json_put(&o, "batch_bytes_max", json_integer((json_int_t)t->batch_bytes_max));
+    dr_json_put(&o, "batch_target_ms", json_integer((json_int_t)t->batch_target_ms));
+    dr_json_put(&o, "max_items", json_integer((json_int_t)t->max_items));
+    dr_json_put(&o, "per_node", json_integer((json_int_t)t->per_node));
+    dr_json_put(&o, "lanes", json_integer((json_int_t)t->lanes));
     dr_json_put(&o, "priority", json_integer(t->priority));
     dr_json_put(&o, "sleep_ratio", json_real(t->sleep_ratio));
     dr_json_put(&o, "quiet", quiet_to_json(t));
@@ -193,6 +189,9 @@ json_t *dr_tuning_to_json(const struct dr_tuning *t)
     }
     if (t->max_delay_ms > 0) {
         dr_json_put(&o, "max_delay_ms", json_integer((json_int_t)t->max_delay_ms));
+    }
+    if (t->throttle_query[0] != '\0') {
+        dr_json_put(&o, "throttle_query", json_string(t->throttle_query));
     }
     if (t->throttle_rollback) {
         dr_json_put(&o, "throttle_rollback", json_true());

@@ -29,6 +29,8 @@ tuning: &tuning
   description: speed and working hours
   properties:
     rate: {<<: *count, description: items per second; 0 is no limit (default 0)}
+    max_delay_ms: {<<: *span, description: how much longer the application's slow requests may take (default 0)}
+    throttle_query: {<<: *text, description: wait while this SQL query returns more than 0}
     batch_target_ms: {<<: *span, description: how long a batch should take (default 500)}
     batch_items_min: {<<: *count, description: items in the smallest batch (default 1)}
     batch_items_max: {<<: *count, description: items in the largest batch (default 10000)}

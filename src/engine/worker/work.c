@@ -8,7 +8,9 @@
 #include "base/fault.h"
 #include "base/str.h"
 #include "engine/address/address.h"
+#include "engine/job/children.h"
 #include "engine/legal/counts.h"
+#include "engine/operation/steer.h"
 #include "engine/queue/policies.h"
 #include "engine/secrecy/secrecy.h"
 #include "engine/undo/history.h"
@@ -33,8 +35,7 @@ enum {
     CHILD_POLL_MS = 1000 /* for its progress; its end wakes the step at once */
 };
 
-/* --- holding -------------------------------------------------------------------------------------
- */
+/* ---- holding ---- */
 
 static void hold(struct worker *w, const struct dr_lease *l)
 {
@@ -85,9 +86,7 @@ static enum dr_code still_mine(void *arg, struct dr_err *err)
     const struct ask *a = arg;
     struct worker *w = a->worker;
     struct op_control o;
-    if (check_lease(w, err) != DR_OK) {
-        return DR_LOST;
-    }
+    DR_TRY(check_lease(w, err));
     if (!a->lease->is_undo && dr_control_get(w->pool->control, a->lease->op_id, &o) &&
         o.wish == DR_WISH_ROLLBACK) {
         return dr_fail(err, DR_STOPPED, "the operation is being rolled back");
@@ -125,8 +124,7 @@ static enum dr_code request_of(void *arg, const char **text_out, struct dr_err *
     return DR_OK;
 }
 
-/* --- brakes --------------------------------------------------------------------------------------
- */
+/* ---- brakes ---- */
 
 /* Something has changed that a waiting worker must look at. */
 static bool is_disturbed(void *arg)
@@ -229,6 +227,30 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     return DR_OK;
 }
 
+/* Holds only this operation. An answer counts for all of its steps until held_until. */
+static enum dr_code ask_query(struct worker *w, struct dr_store *store, const struct dr_lease *l,
+                              const struct op_control *o, struct dr_err *err)
+{
+    struct dr_op op;
+    double value = 0;
+    if (o->tuning.throttle_query[0] == '\0' || dr_child_is_step(l) ||
+        (o->held_cause == DR_CAUSE_NONE && dr_mono_now() < o->held_until)) {
+        return DR_OK;
+    }
+    DR_TRY(dr_queue_op(w->pool->config->queue, l->op_id, &op, err));
+    enum dr_code rc = dr_steer_ask(store, op.target, o->tuning.throttle_query, &value, err);
+    if (rc != DR_OK || value > 0) { /* an error may quote a row, which encryption must hide */
+        DR_AUTO(free) char *answer = dr_asprintf("the throttle query returned %.10g", value);
+        const char *why = l->key.is_set ? "the throttle query failed (try it by hand)" : err->msg;
+        rc = dr_fail(err, DR_STOPPED, "%.300s; drover tune %lld --throttle-query '' removes it",
+                     rc == DR_OK ? answer : why, (long long)(op.parent_id ? op.parent_id : op.id));
+        log_waiting(w, l, err->msg);
+    }
+    dr_control_held(w->pool->control, l->op_id, HEALTH_RETRY_MS - CONTROL_REFRESH_MS,
+                    rc == DR_OK ? DR_CAUSE_NONE : DR_CAUSE_BRAKE, err->msg);
+    return rc;
+}
+
 /* May the next batch go? DR_STOPPED: give the step back silently. */
 static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const struct dr_lease *l,
                                struct op_control *o, struct dr_err *err)
@@ -236,9 +258,7 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
     if (dr_pool_is_over(w->pool)) {
         return dr_fail(err, DR_STOPPED, "drover is ending");
     }
-    if (w->pool->control->is_shared && check_lease(w, err) != DR_OK) {
-        return DR_LOST;
-    }
+    DR_TRY(w->pool->control->is_shared ? check_lease(w, err) : DR_OK);
     if (!dr_control_get(w->pool->control, l->op_id, o)) {
         DR_TRY(dr_control_load(w->pool->control, l->op_id, err));
         if (!dr_control_get(w->pool->control, l->op_id, o)) {
@@ -246,18 +266,16 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
         }
     }
     if (!is_wished(o, l) ||
-        !dr_control_may_start(w->pool->control, l->op_id, l->store_url, l->node)) {
-        return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
-    }
-    if (!pass_rate(w, l)) {
+        !dr_control_may_start(w->pool->control, l->op_id, l->store_url, l->node) ||
+        !pass_rate(w, l)) {
         return dr_fail(err, DR_STOPPED, "the operation is not meant to be running");
     }
     DR_TRY(ask_health(w, s, l, err));
-    return dr_worker_confirm_store(s, err);
+    DR_TRY(dr_worker_confirm_store(s, err));
+    return ask_query(w, s->session.store, l, o, err);
 }
 
-/* --- one step ------------------------------------------------------------------------------------
- */
+/* ---- one step ---- */
 
 static void rest(struct worker *w, const struct dr_lease *l, uint64_t ms)
 {
@@ -318,11 +336,10 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     }
     int64_t begin = dr_mono_us();
     uint64_t done_before = l->mark.done;
-    uint64_t undone_before = l->mark.undone;
+    uint64_t before = l->is_undo ? l->mark.undone : done_before;
     w->bucket.watcher.waited_us = 0;
     enum dr_code rc = dr_step_batch(run, &budget, &report, err);
     double ms = (double)(dr_mono_us() - begin) / 1000.0;
-    uint64_t before = l->is_undo ? undone_before : done_before;
     uint64_t after = l->is_undo ? l->mark.undone : l->mark.done;
     uint64_t items = after > before ? after - before : 0; /* a failover can take some back */
     dr_pool_count_batch(&w->pool->metrics, l, report.is_restore, items, ms);
@@ -335,9 +352,8 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         dr_control_settle(c, l->op_id, budget.items_max, l->mark.done - done_before);
     }
     if (rc == DR_BRAKED && is_counted && budget.items_max == 0) {
-        struct ask f = {.worker = w, .lease = l};
         dr_control_spent(c, l->op_id);
-        (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &f); /* others may give back what they hold */
+        rest(w, l, IDLE_WAIT_MS); /* others may give back what they hold */
         return dr_fail(err, DR_STOPPED, "max_items is used up or reserved by other steps");
     }
     if (rc == DR_OK) {
@@ -519,8 +535,7 @@ static enum dr_code run_with_options(struct worker *w, struct dr_lease *l, struc
     return rc;
 }
 
-/* --- how it ended --------------------------------------------------------------------------------
- */
+/* ---- how it ended ---- */
 
 static void log_end(struct worker *w, const struct dr_lease *l, const struct dr_finish *f,
                     enum dr_code code, uint64_t delay_ms)
@@ -597,9 +612,7 @@ static struct dr_finish judge(struct worker *w, struct dr_lease *l, enum dr_code
         f.is_braked = true;
         dr_control_held(w->pool->control, l->op_id, plan.delay_ms, DR_CAUSE_HOLD, err->msg);
     } else if (code == DR_BRAKED) { /* the brake itself says when to look again */
-        f.outcome = DR_OUT_RELEASE;
-        f.error = NULL;
-        return f;
+        return (struct dr_finish){.outcome = DR_OUT_RELEASE, .error_code = code};
     }
     if (!f.is_braked && f.outcome != DR_OUT_QUARANTINE && has_given_up(w->pool->config->queue, l)) {
         f.outcome = DR_OUT_QUARANTINE;
@@ -779,9 +792,6 @@ void dr_worker_fini(struct worker *w)
         dr_worker_close_store(&w->store[--w->store_count]);
     }
     dr_free(w->request);
-    w->request = NULL;
     dr_batch_destroy(w->batch);
-    w->batch = NULL;
     dr_later_destroy(w->later);
-    w->later = NULL;
 }

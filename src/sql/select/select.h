@@ -71,6 +71,10 @@ DR_MUST enum dr_code dr_sql_query_in(struct dr_sqldb *db, const char *zone, cons
 /* The session's search path in that form. */
 DR_MUST enum dr_code dr_sql_read_path(struct dr_sqldb *db, struct dr_arena *a, const char **out,
                                       struct dr_err *err);
+/* Raises *out to the largest number that a user's query returns. It runs read-only with a new
+ * session's zone and quotes, and on a server for at most 2 s. Call it outside a transaction. */
+DR_MUST enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out,
+                                  struct dr_err *err);
 
 /* ---- fixed keys ---- */
 
