@@ -14,6 +14,19 @@ static void add_keys(const struct dr_sql_update *u, struct dr_sql_script *q, uin
     sql_store_add_keys(q, u->arg, u->key, u->pick, from, upto);
 }
 
+/* The other side of a join is not locked, so condition and values need one snapshot. MySQL reads
+ * the table that it updates only through a derived table. */
+static const char *join_condition(struct dr_sql_script *q, const struct dr_purge_spec *spec,
+                                  const char *table)
+{
+    if (!spec->reads_other_rows || !dr_sql_has_name(spec->assignments, "select")) {
+        return NULL;
+    }
+    return q->info->is_mysql && dr_sql_reads_table(spec->where, table)
+               ? dr_sql_format(q, "SELECT v FROM (SELECT (%s\n) IS TRUE v) drover_row", spec->where)
+               : spec->where;
+}
+
 enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *err)
 {
     const struct sql_store_table *t = c->table;
@@ -21,18 +34,14 @@ enum dr_code sql_store_update_same(struct sql_store_change *c, struct dr_err *er
     DR_AUTO(script) struct dr_sql_script q = dr_sql_script(c->store->db, NULL, err);
     uint64_t *same = dr_arena_alloc(c->arena, (c->batch->count + 1) * sizeof *same);
     const bool is_integer = t->key_count == 1 && first->class == SQL_STORE_INT && !first->is_bool;
-    /* The other side of a join is not locked, so condition and values need one snapshot. MySQL
-     * cannot read the table that it updates. */
     const struct dr_purge_spec *spec = &c->walk.spec;
-    const bool is_join = spec->reads_other_rows && dr_sql_has_name(spec->assignments, "select") &&
-                         (q.is_pg || !dr_sql_reads_table(spec->where, t->name));
     sql_store_add_from_key(&q, t);
     struct dr_sql_update u = {.db = q.db,
                               .table = t->described,
                               .range = c->range,
                               .assignments = spec->assignments,
                               .zone = spec->zone,
-                              .where = is_join ? spec->where : NULL,
+                              .where = join_condition(&q, spec, t->name),
                               .from = q.text.data + strlen(" FROM "),
                               .key = c->key,
                               .pick = same,

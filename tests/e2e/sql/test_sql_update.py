@@ -188,6 +188,24 @@ def a_partner_goes_after_its_row_is_locked(site):
     assert site.rows("t", "id <= 4", "price") == ["-1", "-2", "-4", "3"]
 
 
+@case("mariadb", long=INNODB)
+def a_partner_in_the_same_table_goes_before_the_update(site):
+    class Deleting(TcpProxy):
+        def choose(self, data):
+            if super().choose(data):
+                site.sql("DELETE FROM t WHERE id IN (501, 507);")
+
+    prices(site)
+    with contextlib.closing(Deleting(site.port)) as proxy:
+        proxy.set(Rule("delay", rb"UPDATE [^;]* SET [^;]* BETWEEN 1 AND"))
+        url = site.url.replace(f":{site.port}/", f":{proxy.port}/") + "?sslmode=disable"
+        site.drover("sql", "run", "--url", url, "--yes", "--allow-scan",
+                    "UPDATE t a JOIN t b ON b.id = a.id + 500 SET a.price = -b.id WHERE a.id <= 20")
+        assert (site.rows("t", "id IN (1, 7)", "price"), count(site, "price = -id - 500")) == (["1", "7"], 18)
+        site.drover("rollback", "1", "--yes")
+    assert count(site, "price = id") == 598
+
+
 @case(*USUAL, long=ALL)
 def a_rejected_row_is_named(site):
     prices(site, ", CHECK (price NOT IN (3000001, 33300))")
