@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/json_build.h"
+#include "base/json_scan.h"
 #include "base/keyed_hash.h"
 
 enum { NAME_BYTES_MAX = 256, KINDS = DR_MASK_HASH + 1 };
@@ -134,9 +135,8 @@ enum dr_code dr_masks_parse(const json_t *j, const char *path, struct dr_arena *
 
 bool dr_mask_is_update(const char *text)
 {
-    DR_AUTO(json) json_t *j = text == NULL ? NULL : json_loads(text, 0, NULL);
-    const char *first = json_string_value(json_object_iter_value(json_object_iter(j)));
-    return first != NULL && strcmp(first, kind_names[DR_MASK_COMPUTED]) == 0;
+    struct dr_json_span rest = {text, text == NULL ? 0 : strlen(text)}, first;
+    return dr_json_scan_next(&rest, NULL, &first) && dr_json_span_is(first, "\"computed\"");
 }
 
 enum dr_code dr_masks_read(const char *text, struct dr_arena *a, struct dr_masks *out,

@@ -162,16 +162,19 @@ static enum dr_code check_left(struct dr_step_run *run, struct dr_err *err)
 }
 
 /* The collection may have been replaced since the plan, or since the last batch. */
-static enum dr_code check_live(const struct dr_step_run *run, struct dr_err *err)
+static enum dr_code check_live(struct dr_step_run *run, struct dr_err *err)
 {
     const struct dr_lease *l = run->lease;
     struct dr_retired r = {run->env->queue, l->store_url, .op_id = l->op_id, .is_implied = true};
-    const char *name = run->spec.range.collection; /* NULL in a runner's step */
+    const char *name = run->erased != NULL ? run->erased : run->spec.range.collection;
     if (l->kind != DR_STEP_ERASE || l->store_url == NULL || (l->is_undo && l->mark.done == 0)) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *query = name == NULL ? json_loads(l->query, 0, NULL) : NULL;
-    name = name != NULL ? name : dr_json_get_string(json_object_get(query, "range"), "collection");
+    if (name == NULL) {
+        DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
+        name = dr_json_get_string(json_object_get(query, "range"), "collection");
+        name = run->erased = dr_arena_strdup(run->arena, name);
+    }
     r.name = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
     return l->is_undo && run->env->undo != NULL
                ? dr_retired_check_undo(&r, name, run->env->undo->restore.fit, err)

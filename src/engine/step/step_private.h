@@ -76,6 +76,7 @@ struct dr_step_run {
     int64_t legal_version; /* of the holds that it obeys */
     /* erase */
     struct dr_erase_spec spec;
+    const char *erased; /* the collection of a runner's step, which has no `spec` */
     struct dr_parts parts;
     struct dr_archive_writer *writer;
     struct dr_archive_item *items; /* the batch as archive items */

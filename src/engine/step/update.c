@@ -13,6 +13,7 @@
 #include "base/fault.h"
 #include "base/hex.h"
 #include "base/json_build.h"
+#include "base/json_scan.h"
 #include "engine/queue/outcome.h"
 #include "engine/step/step_private.h"
 #include "store/legal_hold.h"
@@ -167,9 +168,11 @@ static enum dr_code secure_batch(void *arg, struct dr_err *err)
 {
     struct dr_step_run *run = arg;
     struct dr_batch *b = run->env->batch;
-    DR_AUTO(json) json_t *schema = json_loads(b->schema, 0, NULL);
+    const struct dr_json_span id =
+        dr_json_scan_member(dr_json_scan_value(b->schema, strlen(b->schema)), "server");
     DR_AUTO(str) struct dr_str cursor = {0};
-    const char *server = dr_json_get_string(schema, "server");
+    const char *server =
+        id.len < 2 ? "" : dr_arena_printf(b->arena, "%.*s", (int)id.len - 2, id.at + 1);
     run->has_new_server = run->server != NULL && strcmp(run->server, server) != 0;
     if (run->server == NULL || run->has_new_server) {
         run->server = dr_arena_strdup(run->arena, server);
