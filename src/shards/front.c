@@ -85,11 +85,6 @@ static void drop_servers_except(struct admin_script *x, const json_t *kept)
     }
 }
 
-static bool is_stale(struct admin_script *x)
-{
-    return engine_of(x)->is_stale != NULL && engine_of(x)->is_stale(x);
-}
-
 static void refuse_second_counter(struct admin_script *x, struct admin_script *model,
                                   const struct dr_front *f)
 {
@@ -124,7 +119,7 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
 {
     struct admin_script x = admin_begin(s, &f->id, err);
     const bool exists = admin_is_stamped(&x);
-    const bool is_copy = exists && is_stale(&x);
+    const bool is_copy = exists && engine_of(&x)->is_stale(&x);
     if (is_copy) {
         engine_of(&x)->prepare(&x);
     }
@@ -145,10 +140,8 @@ enum dr_code dr_front_make(struct dr_store *s, const struct dr_front *f, struct 
     if (is_copy) {
         refuse_second_counter(&x, &m, f);
     }
-    if (exists && engine_of(&x)->claim != NULL) {
-        engine_of(&x)->claim(&x, &m, layout_of(&x, f));
-    }
     if (exists) {
+        engine_of(&x)->claim(&x, &m, layout_of(&x, f));
         engine_of(&x)->update(&x, &m);
     } else {
         make_new(&x, &m, f);
@@ -199,7 +192,7 @@ enum dr_code dr_front_is_stale(struct dr_store *s, const struct dr_shard_id *id,
                                struct dr_err *err)
 {
     struct admin_script x = admin_begin(s, id, err);
-    *out = admin_is_stamped(&x) && is_stale(&x);
+    *out = admin_is_stamped(&x) && engine_of(&x)->is_stale(&x);
     return admin_end(&x);
 }
 
@@ -210,7 +203,7 @@ enum dr_code dr_front_lineage(struct dr_store *s, const struct dr_shard_id *id, 
     const char *query = x.sql.is_pg ? "SELECT oid || ' ' || '\"{shard}\"'::regclass::oid FROM "
                                       "pg_database WHERE datname = current_database()"
                                     : "SELECT DATABASE()";
-    const bool is_live = admin_is_stamped(&x) && !is_stale(&x);
+    const bool is_live = admin_is_stamped(&x) && !engine_of(&x)->is_stale(&x);
     *out = dr_strdup(is_live ? admin_at(admin_query(&x, admin_fill(&x, query)), 0) : "");
     return admin_end(&x);
 }

@@ -32,9 +32,9 @@ struct admin_front {
     void (*make)(struct admin_script *x, struct admin_script *model, struct admin_layout layout);
     /* Adds what a front of an earlier release lacks, unless `point` does. */
     void (*update)(struct admin_script *x, struct admin_script *model);
-    /* Runs before each `update`, and makes a stale front the live one. May be NULL. */
+    /* Runs before each `update`, and makes a stale front the live one. */
     void (*claim)(struct admin_script *x, struct admin_script *model, struct admin_layout layout);
-    /* As dr_front_is_stale, for a front that exists. May be NULL. */
+    /* As dr_front_is_stale, for a front that exists. */
     bool (*is_stale)(struct admin_script *x);
     /* The server ends the lock if it hears nothing from drover for `silence_ms`. */
     void (*lock)(struct admin_script *x, uint32_t wait_ms, uint32_t silence_ms);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/mem.h"
 #include "base/str.h"
 #include "tokenserver/purge_private.h"
@@ -194,12 +195,6 @@ struct fetch {
     struct dr_purge_batch queued;
 };
 
-static int compare_uids(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return x < y ? -1 : x > y;
-}
-
 void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid)
 {
     DR_ARRAY_GROW(t->passed, t->passed_count, t->passed_room);
@@ -216,7 +211,7 @@ void dr_purge_pass_over(struct dr_tokenserver *t, int64_t uid)
 static bool is_passed_over(const struct dr_tokenserver *t, int64_t uid)
 {
     return t->passed_count > 0 &&
-           bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed, compare_uids) != NULL;
+           bsearch(&uid, t->passed, t->passed_count, sizeof *t->passed, dr_compare_int64) != NULL;
 }
 
 static enum dr_code read_numbers(const struct dr_value *v, struct dr_purge_row *row,

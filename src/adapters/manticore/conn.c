@@ -15,6 +15,7 @@
 #include "adapters/manticore/manticore_private.h"
 #include "base/discreet.h"
 #include "base/fault.h"
+#include "base/text.h"
 #include "base/url.h"
 
 enum { LIMIT_S_MAX = 604800, ERROR_NO_TABLE = 1146, ERROR_DENIED = 1045 };
@@ -81,14 +82,6 @@ static enum dr_code parse_url(struct manticore_store *s, const char *text, struc
     return DR_OK;
 }
 
-static void wipe(char *text)
-{
-    if (text != NULL) {
-        explicit_bzero(text, strlen(text));
-        dr_free(text);
-    }
-}
-
 static void disconnect(struct manticore_store *s)
 {
     if (s->mysql != NULL) {
@@ -103,7 +96,7 @@ void manticore_close(struct manticore_store *s)
         return;
     }
     disconnect(s);
-    wipe(s->password);
+    dr_text_wipe(s->password);
     dr_free(s->user);
     dr_free(s->host);
     dr_free(s->binary);

@@ -13,6 +13,7 @@
 
 #include "adapters/sql_server/partition_private.h"
 #include "base/array.h"
+#include "base/compare.h"
 
 enum {
     VERSION_WITH_PAGE_RANGES = 140000,
@@ -277,14 +278,6 @@ static enum dr_code take_hash(void *arg, const struct dr_value *v, uint32_t coun
     return DR_OK;
 }
 
-/* Also compares twins, which begin with their hash. */
-static int compare_hashes(const void *a, const void *b)
-{
-    const uint64_t x = *(const uint64_t *)a;
-    const uint64_t y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static void count_twins(struct dr_partition *p)
 {
     struct hashes h = {0};
@@ -294,7 +287,7 @@ static void count_twins(struct dr_partition *p)
         select_rows(p, from, NULL, take_hash, &h);
     }
     if (h.count > 0) {
-        qsort(h.at, h.count, sizeof *h.at, compare_hashes);
+        qsort(h.at, h.count, sizeof *h.at, dr_compare_uint64);
     }
     p->twin_count = 0;
     for (size_t first = 0, end = 0; dr_sql_ok(&p->x) && first < h.count; first = end) {
@@ -316,7 +309,7 @@ static void count_twins(struct dr_partition *p)
 static struct partition_twin *find_twin(const struct dr_partition *p, const struct dr_item *item)
 {
     const uint64_t hash = hash_bytes(item->key, item->key_len);
-    return bsearch(&hash, p->twin, p->twin_count, sizeof *p->twin, compare_hashes);
+    return bsearch(&hash, p->twin, p->twin_count, sizeof *p->twin, dr_compare_uint64);
 }
 
 /* The first of each kind in the batch gets the number of its twins in all other batches. */

@@ -10,11 +10,12 @@
 
 #include "adapters/sqlite/sqlite_private.h"
 #include "base/array.h"
+#include "base/compare.h"
 
 enum { HASHES_MAX = 4 * 1024 * 1024 }; /* 32 MiB */
 
 struct twin {
-    uint64_t hash; /* first, for compare_hashes */
+    uint64_t hash; /* first, for dr_compare_uint64 */
     int64_t count; /* rows that no batch has had yet */
 };
 
@@ -41,13 +42,6 @@ void sqlite_twins_forget(struct sqlite_node *n)
     n->twins = NULL;
 }
 
-static int compare_hashes(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a;
-    uint64_t y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static uint64_t hash_row(const struct dr_value *value, uint32_t count, struct dr_str *text)
 {
     dr_str_clear(text);
@@ -61,7 +55,7 @@ static uint64_t hash_row(const struct dr_value *value, uint32_t count, struct dr
 static void keep_repeated(struct sqlite_twins *t, struct census *c)
 {
     if (c->count > 1) {
-        qsort(c->hash, c->count, sizeof *c->hash, compare_hashes);
+        qsort(c->hash, c->count, sizeof *c->hash, dr_compare_uint64);
     }
     for (size_t from = 0, upto = 0; from < c->count; from = upto) {
         while (upto < c->count && c->hash[upto] == c->hash[from]) {
@@ -122,7 +116,7 @@ static enum dr_code take_census(struct sqlite_node *n, const struct sqlite_walk 
         keep_repeated(t, &c);
     }
     if (t->count > 1) {
-        qsort(t->twin, t->count, sizeof *t->twin, compare_hashes);
+        qsort(t->twin, t->count, sizeof *t->twin, dr_compare_uint64);
     }
     return DR_OK;
 }
@@ -165,7 +159,8 @@ static enum dr_code note_batch(struct sqlite_twins *twins, const struct sqlite_o
     for (uint64_t i = 0; i < batch->count; i++) {
         DR_TRY(decode_item(t, &batch->item[i], row, err));
         const uint64_t hash = hash_row(row, t->archived_count, &text);
-        found[i] = bsearch(&hash, twins->twin, twins->count, sizeof *twins->twin, compare_hashes);
+        found[i] =
+            bsearch(&hash, twins->twin, twins->count, sizeof *twins->twin, dr_compare_uint64);
         if (found[i] != NULL) {
             found[i]->count--;
         }

@@ -44,12 +44,7 @@ static bool is_same_store(const char *a, const char *b)
 
 static bool has_type(const json_t *types, const char *type)
 {
-    bool has = false;
-    for (size_t i = 0; !has && i < json_array_size(types); i++) {
-        const char *listed = json_string_value(json_array_get(types, i));
-        has = strcmp(listed, type) == 0 || strcmp(listed, "all") == 0;
-    }
-    return has;
+    return dr_json_lists(types, type) || dr_json_lists(types, "all");
 }
 
 /* The keys that say whose a row is came together with these types, and so imply them. */

@@ -61,17 +61,6 @@ static enum dr_code read_wanted(const json_t *body, struct wanted_fields *w, str
     return DR_OK;
 }
 
-static bool is_named(const json_t *names, const char *name)
-{
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *one = json_string_value(json_array_get(names, i));
-        if (one != NULL && strcmp(one, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static json_t *pick_vectors(json_t *from, const json_t *include)
 {
     if (!json_is_object(from)) {
@@ -81,7 +70,7 @@ static json_t *pick_vectors(json_t *from, const json_t *include)
     for (void *at = json_object_iter(from); to != NULL && at != NULL;
          at = json_object_iter_next(from, at)) {
         const char *name = json_object_iter_key(at);
-        if ((include == NULL || is_named(include, name)) &&
+        if ((include == NULL || dr_json_lists(include, name)) &&
             json_object_set(to, name, json_object_iter_value(at)) != 0) {
             json_decref(to);
             to = NULL;

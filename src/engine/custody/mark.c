@@ -154,11 +154,8 @@ static enum dr_code visit_with_former(struct dr_queue *q, const char *url, bool 
                                       enum writing writing, struct dr_err *err)
 {
     DR_AUTO(json) json_t *marked = NULL;
-    bool is_new = true;
     DR_TRY(dr_queue_marked_buckets(q, &marked, err));
-    for (size_t i = 0; i < json_array_size(marked); i++) {
-        is_new &= strcmp(json_string_value(json_array_get(marked, i)), url) != 0;
-    }
+    const bool is_new = !dr_json_lists(marked, url);
     for (size_t i = 0; is_new && i < json_array_size(marked); i++) {
         DR_TRY(
             visit_bucket(q, json_string_value(json_array_get(marked, i)), false, IF_RESTORED, err));

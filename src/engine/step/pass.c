@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/compare.h"
 #include "engine/step/step_private.h"
 
 enum {
@@ -27,17 +28,11 @@ enum {
     PASS_IS_CLEARED = 1 << 30
 };
 
-static int compare_hashes(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a;
-    uint64_t y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static bool has_key(const struct key_set *set, uint64_t hash)
 {
-    return set->is_everything || (set->count > 0 && bsearch(&hash, set->hash, set->count,
-                                                            sizeof hash, compare_hashes) != NULL);
+    return set->is_everything ||
+           (set->count > 0 &&
+            bsearch(&hash, set->hash, set->count, sizeof hash, dr_compare_uint64) != NULL);
 }
 
 static bool is_empty(const struct key_set *set)
@@ -108,7 +103,7 @@ static void start_next_pass(struct passes *p)
                             ? p->erased > 0
                             : p->pending.is_everything || p->left.count < p->pending.count;
     if (p->left.count > 1) {
-        qsort(p->left.hash, p->left.count, sizeof *p->left.hash, compare_hashes);
+        qsort(p->left.hash, p->left.count, sizeof *p->left.hash, dr_compare_uint64);
     }
     dr_free(p->pending.hash);
     *p = (struct passes){.is_live_key_store = p->is_live_key_store,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/compare.h"
 
 enum { WORD_BITS = 64 };
 
@@ -19,18 +20,11 @@ void dr_choice_fini(struct dr_choice *c)
     *c = (struct dr_choice){0};
 }
 
-static int compare_steps(const void *a, const void *b)
-{
-    const int64_t x = *(const int64_t *)a;
-    const int64_t y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
 static int compare_frames(const void *a, const void *b)
 {
     const struct dr_chosen_frame *x = a;
     const struct dr_chosen_frame *y = b;
-    const int order = compare_steps(&x->step_id, &y->step_id);
+    const int order = dr_compare_int64(&x->step_id, &y->step_id);
     return order != 0 ? order : (x->number > y->number) - (x->number < y->number);
 }
 
@@ -63,7 +57,7 @@ void dr_choice_add_item(struct dr_choice *c, int64_t step_id, uint64_t frame, ui
 bool dr_choice_has_step(const struct dr_choice *c, int64_t step_id)
 {
     return c->step_count > 0 &&
-           bsearch(&step_id, c->step, c->step_count, sizeof *c->step, compare_steps) != NULL;
+           bsearch(&step_id, c->step, c->step_count, sizeof *c->step, dr_compare_int64) != NULL;
 }
 
 const struct dr_chosen_frame *dr_choice_frame(const struct dr_choice *c, int64_t step_id,

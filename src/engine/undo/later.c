@@ -11,6 +11,7 @@
 
 #include "archive/rows/cell.h"
 #include "base/array.h"
+#include "base/compare.h"
 #include "base/hash.h"
 #include "base/url.h"
 #include "base/words.h"
@@ -337,12 +338,6 @@ static uint64_t hash_row(struct look *k, const struct dr_archived_row *row, cons
     return dr_fnv1a(DR_FNV_START, dr_str_text(&k->text), k->text.len);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-    return (*(const uint64_t *)a > *(const uint64_t *)b) -
-           (*(const uint64_t *)a < *(const uint64_t *)b);
-}
-
 /* ---- reading the later operations ---- */
 
 /* DR_UNSUPPORTED if the rows cannot be compared. */
@@ -506,7 +501,7 @@ static struct taken *find_taken(const struct look *k, const struct dr_archived_t
 static void sort_keys(struct taken *t)
 {
     size_t kept = 1;
-    qsort(t->key, t->count, sizeof *t->key, compare_keys);
+    qsort(t->key, t->count, sizeof *t->key, dr_compare_uint64);
     for (size_t i = 1; i < t->count; i++) {
         t->key[kept] = t->key[i];
         kept += t->key[i] != t->key[kept - 1];
@@ -570,7 +565,7 @@ static void set_unknown_reject(const struct look *k, int64_t unknown_op)
 static bool is_taken(struct look *k, const struct taken *t, const struct dr_archived_row *row)
 {
     const uint64_t key = hash_row(k, row, NULL, count_columns(row->table));
-    return t->count > 0 && bsearch(&key, t->key, t->count, sizeof key, compare_keys) != NULL;
+    return t->count > 0 && bsearch(&key, t->key, t->count, sizeof key, dr_compare_uint64) != NULL;
 }
 
 static enum dr_code mark_items(struct look *k, struct dr_rows *rows,

@@ -6,6 +6,7 @@
 #include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
+#include "sql/table/columns.h"
 #include "sql/table/outline.h"
 
 enum strength { NONE, DOUBTFUL, FIRM, CASCADING };
@@ -279,16 +280,6 @@ bool subject_role_owns(const struct subject_search *s, const struct subject_refe
     return may_own(s, r) && !subject_role_is_unclear(s, r);
 }
 
-static bool is_in_key(const struct dr_sql_columns *key, uint32_t column)
-{
-    for (uint32_t i = 0; i < key->count; i++) {
-        if (key->at[i] == column) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Such as followers or likes. Nothing of the other person is lost with such a row. */
 bool subject_only_joins(const struct dr_sql_table *t)
 {
@@ -299,7 +290,7 @@ bool subject_only_joins(const struct dr_sql_table *t)
                      dr_outline_has_word(c->type, "datetime timestamp timestamptz") ||
                      (t->key.count == 1 && t->key.at[0] == i);
         for (uint32_t k = 0; !only_joins && k < t->foreign_key_count; k++) {
-            only_joins = is_in_key(&t->foreign_key[k].columns, i);
+            only_joins = dr_sql_columns_have(&t->foreign_key[k].columns, i);
         }
     }
     return only_joins;

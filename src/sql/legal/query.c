@@ -119,11 +119,7 @@ static enum dr_code count_where(struct dr_sqldb *db, const json_t *hold, const c
 static bool was_copy(const json_t *hold, const char *schema, const char *table)
 {
     const json_t *copies = json_object_get(hold, "copies");
-    bool is_found = false;
-    for (size_t i = 0; !is_found && i < json_array_size(copies); i++) {
-        is_found = strcmp(json_string_value(json_array_get(copies, i)), table) == 0;
-    }
-    return is_found && dr_legal_names(hold, schema, NULL);
+    return dr_json_lists(copies, table) && dr_legal_names(hold, schema, NULL);
 }
 
 /* In another database, a tenant may have the same keys, or rows that have changed here since. */

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/words.h"
+#include "sql/table/columns.h"
 
 enum {
     WORDS_BYTES = 64,
@@ -347,12 +348,7 @@ static void choose_type(const struct creation *x, const struct dr_sql_column *c,
 
 static bool is_in_key(const struct dr_sql_create *create, uint32_t column)
 {
-    for (uint32_t k = 0; create->has_key && k < create->shape->key.count; k++) {
-        if (create->shape->key.at[k] == column) {
-            return true;
-        }
-    }
-    return false;
+    return create->has_key && dr_sql_columns_have(&create->shape->key, column);
 }
 
 /* The archive does not name collations. A binary one keeps apart whatever the original did. */

@@ -9,6 +9,7 @@
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/rows/mask_private.h"
+#include "sql/table/columns.h"
 #include "sql/table/guard.h"
 #include "sql/text/sqltext.h"
 
@@ -28,15 +29,6 @@ static enum dr_code refuse(struct surveying *x, const struct dr_sql_column *c, c
 {
     return dr_fail(x->err, DR_REFUSED, "%s.%s: column %s cannot be %s: %s", x->table->schema,
                    x->table->name, c->name, x->done, why);
-}
-
-static bool has_column(const struct dr_sql_columns *list, uint32_t column)
-{
-    bool is_there = false;
-    for (uint32_t k = 0; k < list->count; k++) {
-        is_there = is_there || list->at[k] == column;
-    }
-    return is_there;
 }
 
 /* The first value of the statement in x->sql, as text in the arena; "" if there is none. */
@@ -105,13 +97,13 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
     if (c->is_generated) {
         return refuse(x, c, "it is generated; change the columns that it is computed from");
     }
-    if (has_column(&t->key, at)) {
+    if (dr_sql_columns_have(&t->key, at)) {
         return refuse(x, c,
                       "it is part of the key by which a rollback finds the row; give the table "
                       "another primary key");
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
-        if (has_column(&k->columns, at)) {
+        if (dr_sql_columns_have(&k->columns, at)) {
             return refuse(x, c,
                           dr_arena_printf(x->arena,
                                           "a foreign key of %s.%s refers to it; let that key refer "
@@ -120,7 +112,7 @@ static enum dr_code check_role(struct surveying *x, const struct dr_sql_column *
         }
     }
     for (uint32_t i = 0; dr_mask_makes_token(m) && i < t->foreign_key_count; i++) {
-        if (has_column(&t->foreign_key[i].columns, at)) {
+        if (dr_sql_columns_have(&t->foreign_key[i].columns, at)) {
             return refuse(x, c,
                           dr_arena_printf(x->arena,
                                           "it refers to %s; use null, or the key of a placeholder "

@@ -5,6 +5,7 @@
 
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
+#include "sql/table/columns.h"
 
 enum { ZONE_ITEMS_MAX = 500 };
 enum { BLOCK_BYTES = 64 * 1024, LITERAL_BYTES_MAX = 2048 };
@@ -176,15 +177,6 @@ enum dr_code sql_rows_attempt(struct sql_run *r, dr_sqldb_row_fn row, void *arg)
     return rc;
 }
 
-static enum dr_code take_text(void *arg, const struct dr_value *v, uint32_t count,
-                              struct dr_err *err)
-{
-    if (v->type == DR_V_TEXT) {
-        dr_str_addn(arg, v->data, v->len);
-    }
-    return DR_OK;
-}
-
 void sql_rows_bind(struct sql_run *r, const char *sql, const char *const *texts)
 {
     for (; *texts != NULL; texts++) {
@@ -197,7 +189,7 @@ const char *sql_rows_ask(struct sql_run *r, const char *sql, const char *const *
 {
     struct dr_str answer = {0};
     sql_rows_bind(r, sql, texts);
-    (void)sql_rows_attempt(r, take_text, &answer);
+    (void)sql_rows_attempt(r, dr_sql_take_text, &answer);
     const char *text = dr_sql_keep(&r->x, &answer);
     return text[0] == '\0' ? NULL : text;
 }
@@ -238,7 +230,7 @@ static const char *ask_exactness(struct sql_run *r, const char *zone, struct sql
         r->param_bytes = 0;
         return NULL;
     }
-    dr_sql_send(&r->x, take_text, &answer);
+    dr_sql_send(&r->x, dr_sql_take_text, &answer);
     return dr_sql_keep(&r->x, &answer);
 }
 

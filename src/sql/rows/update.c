@@ -10,7 +10,9 @@
 #include "base/json_build.h"
 #include "base/words.h"
 #include "sql/rows/mask_private.h"
+#include "sql/table/columns.h"
 #include "sql/text/sqlscan.h"
+#include "sql/walk/survey.h"
 
 enum { SINGLY_MAX = 5 }; /* so few rows get a statement each, so that a refusal names its row */
 
@@ -29,11 +31,6 @@ struct updating {
 
 /* ---- the columns ---- */
 
-static void add_read(struct updating *w, const char **list, const char *sql)
-{
-    *list = *list == NULL ? sql : dr_sql_format(&w->x, "%s, %s", *list, sql);
-}
-
 static json_t *describe_new(struct updating *w, json_t *old)
 {
     json_t *column = json_copy(old);
@@ -51,9 +48,7 @@ static bool is_reference(const struct dr_sql_table *t, uint32_t column)
 {
     bool is_found = false;
     for (uint32_t i = 0; i < t->foreign_key_count; i++) {
-        for (uint32_t k = 0; k < t->foreign_key[i].columns.count; k++) {
-            is_found |= t->foreign_key[i].columns.at[k] == column;
-        }
+        is_found |= dr_sql_columns_have(&t->foreign_key[i].columns, column);
     }
     return is_found;
 }
@@ -73,19 +68,20 @@ static json_t *describe_rows(struct updating *w)
     for (uint32_t k = 0; k < t.key.count; k++) {
         struct dr_sql_column *c = &t.column[t.key.at[k]];
         c->is_archived = true;
-        add_read(w, &w->new_reads, c->read);
-        add_read(w, &w->key_names, dr_sql_format(&w->x, "%s.%s", t.quoted, c->quoted));
+        dr_sql_survey_list(&w->new_reads, c->read, w->x.arena);
+        dr_sql_survey_list(&w->key_names, dr_sql_format(&w->x, "%s.%s", t.quoted, c->quoted),
+                           w->x.arena);
     }
     json_t *entry = dr_sql_table_json(&t);
     json_t *columns = json_object_get(entry, "columns");
     for (struct dr_sql_column *c = t.column; entry != NULL && c < t.column + t.column_count; c++) {
         if (c->is_archived && c->is_stamped) {
-            add_read(w, &w->new_reads, c->read);
+            dr_sql_survey_list(&w->new_reads, c->read, w->x.arena);
             (void)json_array_append_new(columns,
                                         describe_new(w, json_array_get(columns, w->old_count)));
         }
         if (c->is_archived) {
-            add_read(w, &w->old_reads, c->read);
+            dr_sql_survey_list(&w->old_reads, c->read, w->x.arena);
             w->old_count++;
         }
     }
@@ -224,7 +220,8 @@ static enum dr_code read_rows(struct updating *w, const char *reads, dr_sqldb_ro
 }
 
 /* SQLite's ON CONFLICT REPLACE would delete another row. InnoDB would end a deadlock at the
- * application's expense, so only a single row waits for a lock. */
+ * application's expense, so only a single row waits for a lock. On MySQL every batch does, as the
+ * shortest timeout there is one second. */
 static enum dr_code assign(struct updating *w, uint64_t from, uint64_t upto)
 {
     struct dr_sql_script *x = &w->x;

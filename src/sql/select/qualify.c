@@ -8,6 +8,7 @@
 #include <text/sql/select/postgres_visible.sql.h>
 
 #include "sql/select/select_private.h"
+#include "sql/table/columns.h"
 
 enum { TRIES_MAX = 5000, TIME_BYTES_MAX = 60 };
 
@@ -118,15 +119,6 @@ static enum dr_code qualify_name(struct qualifying *x, long i, struct dr_str *te
     return DR_OK;
 }
 
-static enum dr_code take_time(void *arg, const struct dr_value *v, uint32_t count,
-                              struct dr_err *err)
-{
-    if (v[0].type == DR_V_TEXT) {
-        dr_str_addn(arg, v[0].data, v[0].len);
-    }
-    return DR_OK;
-}
-
 /* Appends a time without an offset in ISO form, with the offset that the zone has then. The query
  * fails for anything else. */
 static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_str *text,
@@ -143,8 +135,8 @@ static enum dr_code add_time(struct qualifying *x, const char *time, struct dr_s
                         "LATERAL (SELECT local - (at AT TIME ZONE 'UTC') AS shift) s WHERE '%s "
                         "+00'::timestamptz IS NOT NULL",
                         time, time, time);
-    return forgive(
-        dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql, take_time, text, err));
+    return forgive(dr_sql_query_in(x->moment->db, x->moment->clock.zone, NULL, sql,
+                                   dr_sql_take_text, text, err));
 }
 
 /* PostgreSQL reads a literal with the session's zone and DateStyle. It ignores an offset where

@@ -247,11 +247,7 @@ static bool may_shrink(const struct judge *j, long i)
     const bool runs_triggers =
         s->allows_triggers && s->mask == NULL &&
         (s->other_tables != NULL || dr_sql_table_fires(j->table, DR_SQL_ON_DELETE));
-    bool is_part_purged = s->other_tables != NULL;
-    for (size_t k = 0; k < json_array_size(parts); k++) {
-        is_part_purged = is_part_purged ||
-                         strcmp(json_string_value(json_array_get(parts, k)), j->table->name) == 0;
-    }
+    const bool is_part_purged = s->other_tables != NULL || dr_json_lists(parts, j->table->name);
     return !is_at(j, i + 1, ".") && (selection_is_name(j->tokens.at[i], j->table->name) ||
                                      is_listed(s->other_tables, j->tokens.at[i]) ||
                                      (is_part_purged && is_doubted(j, "part", i)) ||

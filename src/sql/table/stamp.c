@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/table/columns.h"
 #include "sql/table/table_private.h"
 
 static const char show_create_sql[] = "SHOW CREATE TABLE ?.?";
@@ -113,22 +114,13 @@ static enum dr_code take_create(void *arg, const struct dr_value *v, uint32_t co
     return DR_OK;
 }
 
-static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_t count,
-                                    struct dr_err *err)
-{
-    if (v[0].type == DR_V_TEXT) {
-        dr_str_addn(arg, v[0].data, v[0].len);
-    }
-    return DR_OK;
-}
-
 enum dr_code dr_sql_table_epoch(struct dr_sqldb *db, const char *schema, const char *name,
                                 uint64_t *out, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str text = {0};
     const bool is_postgres = dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES;
     enum dr_code rc =
-        is_postgres ? ask(db, postgres_definition_sql, schema, name, take_definition, &text, err)
+        is_postgres ? ask(db, postgres_definition_sql, schema, name, dr_sql_take_text, &text, err)
                     : ask(db, show_create_sql, schema, name, take_create, &text, err);
     if (rc == DR_OK && text.len == 0 && !is_postgres) { /* tells "missing" from "forbidden" */
         rc = show_create(db, schema, name, take_create, &text, err);

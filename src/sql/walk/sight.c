@@ -11,16 +11,8 @@
 #include "data/warning.h"
 #include "sql/db/script.h"
 #include "sql/db/sqldb_catalog.h"
+#include "sql/table/columns.h"
 #include "sql/text/sqltext.h"
-
-static enum dr_code take_text(void *answer, const struct dr_value *v, uint32_t count,
-                              struct dr_err *err)
-{
-    if (v->type == DR_V_TEXT) {
-        dr_str_addn(answer, v->data, v->len);
-    }
-    return DR_OK;
-}
 
 /* "" unless the server is PostgreSQL and has an answer. */
 static const char *ask(struct dr_sql_script *x, const char *sql, const char *schema,
@@ -30,7 +22,7 @@ static const char *ask(struct dr_sql_script *x, const char *sql, const char *sch
                                     {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
     struct dr_str answer = {0};
     if (x->is_pg && dr_sql_ok(x)) {
-        x->rc = dr_sqldb_catalog_ask(x->db, sql, name, 2, take_text, &answer, x->err);
+        x->rc = dr_sqldb_catalog_ask(x->db, sql, name, 2, dr_sql_take_text, &answer, x->err);
     }
     return dr_sql_keep(x, &answer);
 }

@@ -218,11 +218,7 @@ struct site_name site_cluster_prefix(const struct manticore_site *s)
 static bool is_ours(const struct manticore_site *s, const char *cluster, const json_t *names)
 {
     const struct site_name prefix = site_cluster_prefix(s);
-    bool is = dr_starts_with(cluster, prefix.text);
-    for (size_t i = 0; !is && i < json_array_size(names); i++) {
-        is = strcmp(json_string_value(json_array_get(names, i)), cluster) == 0;
-    }
-    return is;
+    return dr_starts_with(cluster, prefix.text) || dr_json_lists(names, cluster);
 }
 
 static bool is_empty(const struct manticore_site *s, const char *cluster)

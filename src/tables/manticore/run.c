@@ -156,6 +156,13 @@ static bool are_in_sync(const struct manticore_site *s, const struct site_node *
     return are;
 }
 
+static void add_node(struct site_set *set, struct site_node *n)
+{
+    if (!site_set_has(set, n) && set->count < SITE_SET_MAX) {
+        set->node[set->count++] = n;
+    }
+}
+
 /* A recovery since the last step may have ended the replication to the new holders. Until
  * they are compared, the holder has the note of stray writes, which outlasts a crash. */
 static enum dr_code replicate_again(struct manticore_site *s, const struct dr_copies_command *c,
@@ -163,9 +170,7 @@ static enum dr_code replicate_again(struct manticore_site *s, const struct dr_co
 {
     struct site_node *holder = site_holders(s, shard).node[0];
     DR_AUTO(json) json_t *shards = json_pack("[i]", (int)shard);
-    if (!site_set_has(&members, holder) && members.count < SITE_SET_MAX) {
-        members.node[members.count++] = holder;
-    }
+    add_node(&members, holder);
     DR_TRY(site_route(s, true, err));
     DR_TRY(site_note(s, holder, site_stray_key(shard).text, "yes", err));
     return site_replicate(s, shards, holder, &members, c->fence_ms, err);
@@ -209,9 +214,7 @@ static enum dr_code check_counts(struct manticore_site *s, size_t shard, struct 
                                  struct dr_err *err)
 {
     const struct site_set holders = site_holders(s, shard);
-    if (!site_set_has(&to, holders.node[0]) && to.count < SITE_SET_MAX) {
-        to.node[to.count++] = holders.node[0];
-    }
+    add_node(&to, holders.node[0]);
     const enum dr_code rc = site_compare_counts(s, holders.count > 1 ? &holders : &to, shard, err);
     if (rc != DR_CONFLICT || holders.count > 1) {
         return rc;
