@@ -121,6 +121,8 @@ def create_tables(site, draw, seed):
 def draw_change(site, draw):
     """Returns the plain statement, and drover's words for it."""
     assignments, where = assignments_of(site, draw), draw.choice(CONDITIONS)
+    if site.kind == "mysql" and "EXISTS" in where:  # it becomes a join, which assigns in no defined order
+        assignments = [one for one in assignments if one not in ("b = a", "day = date(@.at)")]
     form = draw.choice(("options", "options", "statement", "join"))
     statement = f"UPDATE @ SET {', '.join(assignments)} WHERE {where}"
     if form == "options":
