@@ -58,9 +58,9 @@ enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char
     if (store != NULL && strcmp(dr_store_url(store), DR_SHARDED_URL) == 0) {
         DR_TRY(dr_store_epoch(store, target, &(uint64_t){0}, err)); /* chooses the table's nodes */
     }
-    enum dr_code rc = dr_store_gauge(store, query, out, err);
-    rc = rc == DR_OK || rc == DR_UNREACHABLE ? rc : DR_INPUT;
-    return rc == DR_OK ? DR_OK : dr_fail(err, rc, "the throttle query failed: %s", err->msg);
+    const enum dr_code rc = dr_store_gauge(store, query, out, err);
+    const enum dr_code code = rc == DR_UNREACHABLE ? rc : DR_INPUT;
+    return rc == DR_OK ? DR_OK : dr_fail(err, code, "the throttle query failed: %s", err->msg);
 }
 
 enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,

@@ -9,7 +9,7 @@ import sqlite3
 import sys
 
 import paths  # noqa: F401
-from harness import IS_LONG, ask, case, run_cases, serving, wait_for
+from harness import IS_LONG, POOLS, ask, case, run_cases, serving, wait_for
 from sql_site import open_site
 
 ENGINES = ("sqlite", "postgres", "mariadb")
@@ -45,7 +45,7 @@ def reaches(call, text, field="waiting", op=1):
     wait_for(text, lambda: text in (call(f"/{op}").get(field) or ""))
 
 
-@case(*ENGINES, long=("mysql",))
+@case(*ENGINES, long=("mysql", *POOLS))
 def only_its_own_operation_waits(site):
     create(site)
     odd = {"sqlite": "SELECT '?;' LIKE '%;'", "postgres": """SELECT '{"%s;": 1}'::jsonb ? '%s;'""",
@@ -71,7 +71,7 @@ def only_its_own_operation_waits(site):
         wait_for("the rollback", lambda: len(site.rows("t")) == 18)
 
 
-@case(*ENGINES, long=("mysql",))
+@case(*ENGINES, long=("mysql", *POOLS))
 def the_plan_refuses_a_wrong_query(site):
     create(site)
     writing = "WITH a AS (SELECT 1) DELETE FROM t" if site.kind == "sqlite" else QUERY + " FOR UPDATE"
@@ -108,16 +108,46 @@ def children_wait_until_an_admin_removes_it(site):
         for role, status in (("operate", [403]), ("admin", [201, 202]), ("operate", [403])):
             call("", job, role, status, **{"Idempotency-Key": "k"})
         reaches(call, "returned 0.5")
-        assert "tune 1 --throttle-query" in site.drover("explain", "1")
+        assert "returned 0.5; drover tune 1 " in site.drover("explain", "1")
         call("/1/tune", {"throttle_query": ""}, "operate", [403])
         call("/1/tune", {"throttle_query": "SELECT x"}, status=[400])
         tuning = call("/1/tune", {"max_delay_ms": "1s"}, "operate")
         assert (tuning["max_delay_ms"], tuning["throttle_query"], len(site.rows("c"))) == (1000, QUERY, 9)
         for misspelt in (purge(site, max_delay="10ms"), purge(site) | {"max_delay": "10ms"}):
             assert '"max_delay_ms"' in str(call("", misspelt, status=[400]))
+        place = {"store": "s", "find": {"n": "name"}, "options": {"tuning": job["tuning"]}}
+        erasure = {"kind": "subject.erase", "people": [{"name": "1"}],
+                   "map": {"identities": ["name"], "stores": {"s": site.url}, "places": {"t": place}}}
+        assert "throttle query" in str(call("", erasure, "operate", [400]))
         site.drover("tune", "1", "--throttle-query", "")
         reaches(call, "done", "status")
     assert (len(site.rows("c")), site.rows("t", "n = 1", "id")) == (5, ["9"])
+
+
+@case("sqlite")
+def a_throttled_rollback_waits_and_encryption_hides_the_error(site):
+    create(site)
+    site.drover("key", "create", site.folder + ".key")
+    with daemon(site) as call:
+        call("", purge(site, throttle_rollback=True))
+        reaches(call, "done", "status")
+        call("/1/tune", {"throttle_query": QUERY})
+        site.sql("DROP TABLE brake;")
+        call("/1/rollback", {})
+        reaches(call, "failed")
+        assert "brake" not in call("/1")["waiting"] and len(site.rows("t")) == 16
+        call("/1/tune", {"throttle_query": ""})
+        wait_for("the rollback", lambda: len(site.rows("t")) == 20)
+
+
+@case(long=("postgres", "mariadb"))
+def it_is_asked_between_the_batches_of_a_partition(site):
+    site.sql("CREATE TABLE t (id int PRIMARY KEY) PARTITION BY RANGE (id)" + {
+        "postgres": "; CREATE TABLE a PARTITION OF t FOR VALUES FROM (0) TO (30);"
+                    "CREATE TABLE b PARTITION OF t FOR VALUES FROM (30) TO (99);",
+        "mariadb": " (PARTITION a VALUES LESS THAN (30), PARTITION b VALUES LESS THAN (99));"}[site.dialect])
+    site.sql(f"INSERT INTO t VALUES {', '.join(f'({n})' for n in range(70))};")
+    site.there_and_back("t", "id < 50", "--rate", "15", "--throttle-query", "SELECT count(*) = 0 FROM t", batch=5)
 
 
 @case("sqlite")
