@@ -34,6 +34,8 @@ static const struct policy_alert {
      "drover_policy_waiting", "warning", "Policy {{ $labels.policy }} is waiting for approval"},
     {"suspended_policies", "policies are suspended", "DroverSuspendedPolicy",
      "drover_policy_suspended", "warning", "Policy {{ $labels.policy }} is suspended"},
+    {"lagging_policies", "policies are falling behind", "DroverLaggingPolicy",
+     "drover_policy_lagging", "warning", "Policy {{ $labels.policy }} is falling behind"},
 };
 enum { POLICY_ALERTS = sizeof policy_alerts / sizeof policy_alerts[0] };
 enum { HOLD_ALERT = DR_ALERT_COUNT - 1, FIRST_POLICY_ALERT = HOLD_ALERT - POLICY_ALERTS };

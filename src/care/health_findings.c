@@ -166,7 +166,7 @@ static const char *const all_types[] = {
     "wrong_policy_file",   "failed_policies",      "silent_policies",      "overdue_policies",
     "waiting_policies",    "suspended_policies",   "shrunken_holds",       "uncounted_holds",
     "detached_partitions", "old_key_versions",     "open_access",          "restored_state",
-    "unmatched_protect",
+    "unmatched_protect",   "lagging_policies",
 };
 
 static const struct dr_finding *find_type(const struct dr_health_report *r, const char *type)

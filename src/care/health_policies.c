@@ -18,6 +18,7 @@ static const struct topic {
      "see drover policy list; a daemon must run, or drover policy run --due from cron"},
     {DR_POLICY_OVERDUE, true, "overdue_policies", NULL, "oldest_overdue",
      "see drover policy runs POLICY; it may need a longer run_time or a higher rate"},
+    {DR_POLICY_BEHIND, false, "lagging_policies", NULL, "falling_behind", "see drover policy list"},
     {DR_POLICY_WAITING, false, "waiting_policies", "approval", "reason",
      "drover policy approve POLICY shows what it waits for"},
     {DR_POLICY_SUSPENDED, false, "suspended_policies", NULL, "reason",

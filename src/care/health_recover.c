@@ -218,9 +218,10 @@ static const struct answer {
     {"unfinalized_erasures", TELL},   {"wrong_policy_file", TELL},
     {"failed_policies", TELL},        {"silent_policies", TELL},
     {"overdue_policies", TELL},       {"waiting_policies", TELL},
-    {"suspended_policies", TELL},     {"shrunken_holds", TELL},
-    {"uncounted_holds", TELL},        {"detached_partitions", TELL},
-    {"old_key_versions", TELL},       {"restored_state", TELL},
+    {"lagging_policies", TELL},       {"suspended_policies", TELL},
+    {"shrunken_holds", TELL},         {"uncounted_holds", TELL},
+    {"detached_partitions", TELL},    {"old_key_versions", TELL},
+    {"restored_state", TELL},
 };
 
 static enum dr_code answer_all(struct recovery *v, const struct dr_health_report *r,

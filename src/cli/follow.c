@@ -45,6 +45,7 @@ struct watcher {
     bool is_terminal;
     bool is_line_open;                    /* the cursor is at the end of a progress line */
     bool is_paused;                       /* and the pause has been reported */
+    bool has_advised;                     /* on how to yield less */
     bool is_seen;                         /* op has been read */
     char printed[DR_PROGRESS_LINE_BYTES]; /* what the last plain line was about */
     struct dr_progress progress;
@@ -77,20 +78,26 @@ static unsigned terminal_width(void)
 static void show_line(struct watcher *w, dr_mono_ms now)
 {
     char line[DR_PROGRESS_LINE_BYTES];
-    const char *text = dr_progress_line(
-        &w->progress, now, w->is_terminal ? terminal_width() : WIDTH_MAX, line, sizeof line);
+    const char *pace = dr_show_yielding(NULL, &w->op) != NULL ? "  yielding" : "";
+    const unsigned width = (w->is_terminal ? terminal_width() : WIDTH_MAX) - (unsigned)strlen(pace);
+    const char *text = dr_progress_line(&w->progress, now, width, line, sizeof line);
+    if (pace[0] != '\0' && !w->has_advised && now - w->line_at >= PLAIN_LINE_MS) {
+        (void)fputs(w->is_line_open ? "\r\033[K" : "", stderr);
+        dr_cli_say(w->c, DR_SHOW_YIELDING, (long long)w->op_id, w->op.waiting_brake);
+        w->has_advised = true;
+    }
     if (w->is_terminal) {
         /* Erase the rest of a longer previous line. */
-        (void)fprintf(stderr, "\r%s\033[K", text);
+        (void)fprintf(stderr, "\r%s%s\033[K", text, pace);
         w->is_line_open = true;
     } else if (now - w->line_at >= PLAIN_LINE_MS) {
         char state[sizeof w->printed];
         const char *status = w->c->server != NULL ? dr_op_status_name(w->op.status)
                                                   : dr_show_status(w->c->queue, &w->op);
-        (void)snprintf(state, sizeof state, "%s %llu %.3f %.200s", status,
+        (void)snprintf(state, sizeof state, "%s%s %llu %.3f %.200s", status, pace,
                        (unsigned long long)w->progress.done, w->op.scanned, w->op.waiting);
         if (strcmp(state, w->printed) != 0) {
-            (void)fprintf(stderr, "%s %s: %s\n", w->op.target, status, text);
+            (void)fprintf(stderr, "%s %s: %s%s\n", w->op.target, status, text, pace);
         }
         dr_copy_text(w->printed, sizeof w->printed, state);
         w->line_at = now;

@@ -365,6 +365,7 @@ static bool fill_policy(void *list, uint64_t row, struct dr_str *cell)
                dr_policy_has_trouble(p, DR_POLICY_FAILED) ? dr_json_get_string(run, "reason") : "");
     add_remark(&cell[8], "",
                dr_policy_has_trouble(p, DR_POLICY_SILENT) ? "no success for too long" : "");
+    add_remark(&cell[8], "falling behind: ", dr_json_get_string(p, "falling_behind"));
     return true;
 }
 

@@ -94,6 +94,11 @@ static void say_run(const struct dr_cli *c, const json_t *run)
         dr_cli_warn("policy %s: legal holds keep %s; see drover legal-hold list", name,
                     dr_show_items(&op, dr_json_get_count(run, "held"), items));
     }
+    DR_AUTO(json) json_t *p = NULL;
+    if (op_id != 0 && dr_policy_show(c->queue, name, &p, NULL) == DR_OK &&
+        dr_policy_has_trouble(p, DR_POLICY_BEHIND)) {
+        dr_cli_warn("%sfalling behind: %s", prefix, dr_json_get_string(p, "falling_behind"));
+    }
     (void)dr_show_items(&op, dr_json_get_count(run, "items"), items);
     if (exit_of_run(run) == DR_EXIT_DONE && op_id == 0 && c->is_quiet && reason[0] != '\0') {
         dr_cli_complain("policy %s: %s", name, reason);

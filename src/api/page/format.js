@@ -100,6 +100,7 @@ export function waitingReason(op) {
   if (!op.approved) return 'Waiting for approval';
   if (op.wish === 'pause') return `Paused by ${who(op.wish_by)}${op.reason && `: ${op.reason}`}`;
   if (op.waiting) return `Waiting: ${op.waiting}`;
+  if (op.yielding) return `Yielding to the application; to go faster: drover tune ${op.id} ${op.yielding}`;
   if (op.interrupted) return 'No process is working on it';
   if (op.waits_for.length > 0) return ['Waiting for ', joined(op.waits_for.map(({id, target}) => operationLink(id, `#${id} ${target}`)), ', ')];
   return op.status === 'queued' ? 'Waiting for its turn' : '';

@@ -24,13 +24,14 @@ export function concernOf(policy) {
   if (state === 'suspended') return ['bad', policy.reason || 'Suspended'];
   if (last?.status === 'failed' || last?.status === 'blocked') return ['bad', last.reason || `The last run is ${last.status}`];
   if (last?.cause === 'run_time' && last.items === 0) return ['bad', 'The last run removed nothing in its run time'];
+  if (policy.falling_behind) return ['bad', `Falling behind: ${policy.falling_behind}`];
   if (policy.overdue) return ['bad', `Data is overdue by ${duration(policy.overdue_seconds)}`];
   return policy.silent && ['bad', 'No success for too long'];
 }
 
 export function stateBadge(policy) {
   const needsCare = policy.state === 'active' && concernOf(policy);
-  return needsCare ? badge('failed', policy.overdue ? 'Overdue' : policy.silent ? 'Silent' : 'Failing') : badge(policy.state);
+  return needsCare ? badge('failed', policy.overdue ? 'Overdue' : policy.falling_behind ? 'Behind' : policy.silent ? 'Silent' : 'Failing') : badge(policy.state);
 }
 
 export const outcomeOf = (run, policy) => [

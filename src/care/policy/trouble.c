@@ -14,6 +14,8 @@ bool dr_policy_has_trouble(const json_t *policy, enum dr_policy_trouble trouble)
         return dr_json_get_flag(policy, "silent");
     case DR_POLICY_OVERDUE:
         return dr_json_get_flag(policy, "overdue");
+    case DR_POLICY_BEHIND:
+        return json_is_string(json_object_get(policy, "falling_behind"));
     case DR_POLICY_WAITING:
         return json_is_object(json_object_get(policy, "approval")) &&
                !dr_json_has_text(json_object_get(policy, "approval"), "cause", POLICY_UNCHECKED) &&
@@ -45,6 +47,7 @@ static const struct gauge {
     {"failed", "1 if the plan of the last run failed.", .trouble = DR_POLICY_FAILED},
     {"silent", "1 after too long a time without success.", .trouble = DR_POLICY_SILENT},
     {"overdue", "1 if items have been due for too long.", .trouble = DR_POLICY_OVERDUE},
+    {"lagging", "1 if items become due faster than they are done.", .trouble = DR_POLICY_BEHIND},
     {"waiting", "1 while a run or an edit waits for approval.", .trouble = DR_POLICY_WAITING},
     {"suspended", "1 after a rollback or a restore, until it is resumed.",
      .trouble = DR_POLICY_SUSPENDED},

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Policies and their runs as JSON, from the queue alone. Any thread. */
+#include <math.h>
 #include <stdio.h>
 
 #include "base/fault.h"
@@ -268,6 +269,65 @@ static json_t *policy_json(const struct dr_policy *p, const struct dr_policy_row
     return j;
 }
 
+static bool is_overlong(const struct dr_policy *p, const struct dr_policy_run *run, dr_wall_ms now)
+{
+    const dr_wall_ms next = dr_cron_next(&p->cron, p->zone, run->started_at);
+    const dr_wall_ms end = run->ended_at != 0 ? run->ended_at : now;
+    return end - run->started_at > dr_cron_next(&p->cron, p->zone, next) - next;
+}
+
+/* A policy is behind if its backlog grew twice in a row although no run had time to spare, or if an
+ * overlong run is slower than items become due. Earlier plans tell that rate, or else the ages. */
+static json_t *behind_json(const struct dr_policy *p, const struct dr_policy_run *run, size_t count,
+                           dr_wall_ms now)
+{
+    const int64_t ages_ms = run->oldest_overdue != 0 ? run->cutoff - run->oldest_overdue : 0;
+    double rate = ages_ms > 0 ? (double)run->planned / (double)ages_ms : 0; /* items a ms */
+    long long due = 0, done = 0, growths = 0, ms = run->started_at - run[count - 1].started_at;
+    for (const struct dr_policy_run *next = run, *r = run + 1; r < run + count; next = r++) {
+        const int64_t released = r->held > next->held ? r->held - next->held : 0;
+        const int64_t added = next->planned - (r->planned - r->items) - released;
+        const double seen = (double)added / fmax(1, (double)(next->started_at - r->started_at));
+        rate = next == run ? seen : fmin(rate, seen); /* one busy day does not count */
+        growths += added > r->items && r->items > 0 && (!r->is_success || is_overlong(p, r, now));
+        due += added;
+        done += r->items;
+    }
+    const bool is_long = is_overlong(p, run, now);
+    if (growths < 2 || (!is_long && (run->is_success || 2 * run->items >= due))) {
+        ms = now - run->started_at;
+        done = run->items;
+        due = is_long && run->ended_at == 0 && done > 0 ? llround(rate * (double)ms) : 0;
+    }
+    const char *span = dr_human_ms((uint64_t)ms, (char[DR_NAME_BYTES]){0}, DR_NAME_BYTES);
+    const char text[] = "in %s, about %lld items became due and %lld were done; raise --max-delay "
+                        "(max_delay_ms), rate, run_time or max_items, or shorten the quiet hours";
+    return due > done ? json_sprintf(text, span, due, done) : json_null();
+}
+
+/* Judges the last three counted runs of the present job. */
+static enum dr_code add_behind(struct dr_queue *q, struct dr_policy_set *set,
+                               const struct dr_policy_row *row, const struct dr_policy_run *last,
+                               json_t *shown, struct dr_err *err)
+{
+    const struct dr_policy *p = &set->at[set->count - 1];
+    const struct dr_policy_run_filter filter = {row->lineage, .before = last->id + 1, .limit = 8};
+    const dr_wall_ms now = dr_queue_now(q);
+    struct dr_policy_run_list runs = {0};
+    size_t n = 0;
+    if (last->id != 0 && p->is_enabled && (!last->is_success || is_overlong(p, last, now))) {
+        DR_TRY(dr_queue_policy_runs(q, &filter, set->arena, &runs, err));
+    }
+    for (size_t i = 0; i < runs.count && n < 3 && strcmp(runs.at[i].job, row->job) == 0; i++) {
+        const int64_t so_far = dr_json_get_integer(json_object_get(shown, "last_run"), "items");
+        runs.at[n] = runs.at[i];
+        runs.at[n].items = i == 0 ? so_far : runs.at[n].items;
+        n += runs.at[n].planned >= 0 && (runs.at[n].op_id != 0 || runs.at[n].is_success);
+    }
+    json_t *behind = n > 0 && row->halt[0] == '\0' ? behind_json(p, runs.at, n, now) : json_null();
+    return dr_json_set(shown, "falling_behind", behind, err);
+}
+
 /* Of one policy, or with a NULL name of all. */
 static enum dr_code list_policies(struct dr_queue *q, const char *name, struct dr_policy_set *set,
                                   json_t **list, struct dr_err *err)
@@ -291,11 +351,13 @@ static enum dr_code list_policies(struct dr_queue *q, const char *name, struct d
         }
         if (!rows.at[i].is_removed) {
             DR_TRY(dr_policy_set_add_row(set, &rows.at[i], err));
-            dr_json_push(list, policy_json(&set->at[set->count - 1], &rows.at[i], run, &open,
-                                           dr_queue_now(q)));
+            json_t *j =
+                policy_json(&set->at[set->count - 1], &rows.at[i], run, &open, dr_queue_now(q));
+            DR_TRY(dr_json_add(*list, j, err));
+            DR_TRY(add_behind(q, set, &rows.at[i], run, j, err));
         }
     }
-    return *list == NULL ? dr_fail_text(err) : DR_OK;
+    return DR_OK;
 }
 
 enum dr_code dr_policy_show(struct dr_queue *q, const char *name, json_t **out, struct dr_err *err)

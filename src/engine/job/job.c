@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/hash.h"
 #include "base/json_build.h"
 #include "base/json_scan.h"
@@ -34,7 +35,7 @@
 #include "sql/db/sqldb_spare.h"
 #include "store/sharded.h"
 
-enum { URL_BYTES = 512, HASH_BYTES = 17 };
+enum { URL_BYTES = 512, HASH_BYTES = 17, READINGS_MAX = 3, UNSURE_MS_MAX = 100 };
 
 /* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
  * later. */
@@ -110,6 +111,17 @@ static enum dr_code run_phase(enum dr_code (*phase)(struct dr_prepared *p, struc
     const enum dr_code rc = phase(p, err);
     dr_sqldb_catalog_end();
     return rc;
+}
+
+/* Only SQL servers tell, and their one node is "main". A reading that is unsure expires soon. */
+static bool has_clients(void *store)
+{
+    struct dr_health h = {.is_ok = store != NULL};
+    for (int i = 0; h.is_ok && i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX; i++) {
+        (void)dr_wait_ms(h.valid_ms, NULL, NULL);
+        h.is_ok = dr_store_health(store, "main", &h, &(struct dr_err){0}) == DR_OK && h.is_ok;
+    }
+    return h.is_ok && h.has_clients;
 }
 
 /* A survey can take long, so these checks read the catalog again. */
@@ -319,6 +331,8 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     }
     DR_TRY(dr_secrecy_plan(context == NULL ? NULL : context->queue, p->plan, err));
     DR_TRY(run_phase(check_promise, p, err));
+    const bool may_ask = is_on_sql_server(p->request) && !p->request->is_preview;
+    dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : NULL);
     return check_commands(p, err);
 }
 

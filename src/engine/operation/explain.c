@@ -190,6 +190,9 @@ static void tell_limits(struct telling *t)
     char bytes[TEXT_BYTES];
     if (t->op->waiting[0] != '\0') {
         dr_str_addf(t->out, "It waits: %s\n", t->op->waiting);
+    } else if (dr_show_yielding(t->q, t->op) != NULL) {
+        dr_str_addf(t->out, "It is " DR_SHOW_YIELDING "\n", (long long)t->op->id,
+                    t->op->waiting_brake);
     }
     bool is_throttled = t->op->wish != DR_WISH_ROLLBACK || tuning->throttle_rollback;
     if (is_throttled && tuning->rate_items_s > 0) {
@@ -358,11 +361,12 @@ static json_t *explanation_json(struct dr_queue *q, const struct dr_op *op,
 {
     char holder[HOLDER_BYTES];
     const bool can_undo = op->wish != DR_WISH_ROLLBACK && dr_show_is_undo_possible(q, op);
-    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b}", "operation", (json_int_t)op->id,
+    return json_pack("{s:I, s:s, s:o, s:o, s:b, s:b, s:b, s:s?}", "operation", (json_int_t)op->id,
                      "status", dr_op_status_name(op->status), "waiting",
                      dr_show_text_json(op->waiting), "explanation", lines_of(text), "has_worker",
                      (int)dr_queue_is_attended(q, op->id, holder, sizeof holder), "can_undo",
-                     (int)can_undo, "interrupted", (int)dr_show_is_interrupted(q, op));
+                     (int)can_undo, "interrupted", (int)dr_show_is_interrupted(q, op), "yielding",
+                     dr_show_yielding(q, op));
 }
 
 enum dr_code dr_explain_op_json(struct dr_queue *q, const struct dr_op *op, json_t **out,

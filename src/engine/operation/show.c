@@ -124,6 +124,13 @@ bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op)
                             : !dr_queue_is_attended(q, op->id, owner.holder, sizeof owner.holder);
 }
 
+const char *dr_show_yielding(struct dr_queue *q, const struct dr_op *op)
+{
+    const bool is_on = op->status == DR_O_RUNNING || op->status == DR_O_QUEUED; /* as a parent is */
+    const bool yields = is_on && op->waiting_brake[0] == '-';
+    return yields && (q == NULL || !dr_show_is_interrupted(q, op)) ? op->waiting_brake : NULL;
+}
+
 const char *dr_show_status(struct dr_queue *q, const struct dr_op *op)
 {
     if (!dr_show_is_interrupted(q, op)) {
@@ -295,6 +302,7 @@ static json_t *brief_json(struct dr_queue *q, const struct dr_op *op, const json
     dr_json_put(&j, "archive_until", dr_json_time(op->archive_until));
     dr_json_put(&j, "archive_expired", json_boolean(op->is_archive_expired));
     dr_json_put(&j, "waiting", dr_show_text_json(op->waiting));
+    dr_json_put(&j, "yielding", dr_show_text_json(dr_show_yielding(q, op)));
     dr_json_put(&j, "atomic", json_boolean(op->is_atomic));
     dr_json_put(&j, "past_no_return", json_boolean(op->is_past_no_return));
     dr_json_put(&j, "rollback_to", json_integer(op->rollback_to));
@@ -436,6 +444,8 @@ void dr_show_op(struct dr_queue *q, const struct dr_op *op, struct dr_str *out)
     dr_str_addf(out, "status:    %s", dr_show_status(q, op));
     if (op->waiting[0] != '\0') {
         dr_str_addf(out, ", waiting: %s", op->waiting);
+    } else if (dr_show_yielding(q, op) != NULL) {
+        dr_str_addf(out, ", " DR_SHOW_YIELDING, (long long)op->id, op->waiting_brake);
     }
     dr_str_addf(out, "\n%-10s %s%s%s\n",
                 op->wish == DR_WISH_HOLD ? "saved by:" : "asked by:", op->wish_by,

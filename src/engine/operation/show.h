@@ -30,6 +30,9 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
 #define DR_SHOW_INTERRUPTED "interrupted"
 /* It has begun and has work left, but no process does that work, as after a kill or Ctrl-C. */
 bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op);
+#define DR_SHOW_YIELDING "yielding to the application; to go faster: drover tune %lld %s"
+/* While it yields, the option that makes it faster; else NULL. `q` may be NULL. */
+const char *dr_show_yielding(struct dr_queue *q, const struct dr_op *op);
 /* Statuses for people. JSON keeps the names of queue.h. */
 const char *dr_show_status(struct dr_queue *q, const struct dr_op *op);
 const char *dr_show_step_status(enum dr_step_status status);

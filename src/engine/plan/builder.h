@@ -91,8 +91,11 @@ struct dr_plan {
     /* Set by dr_space_measure. */
     uint64_t free_bytes;
     const char *space_remedy; /* NULL: nothing was measured */
+    bool expects_yielding;    /* set by dr_plan_tell_yielding */
 };
 
+/* If other clients would slow it down and `has_clients` finds some, adds that time to the scope. */
+void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), void *arg);
 /* Adds a copy of the source and returns the number of its first step; 0 if it adds none. */
 int64_t dr_plan_add_steps(struct dr_plan *p, const struct dr_step_source *source);
 /* Adds one step and returns its number. Its texts must live as long as the plan. A NULL node, query

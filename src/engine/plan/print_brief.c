@@ -4,6 +4,7 @@
 #include "engine/plan/plan_private.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 #include "engine/plan/columns.h"
@@ -12,6 +13,9 @@
 
 /* The range of bench/README.md, from a purge with children on a busy server to a plain one. */
 enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES = 1024 };
+/* The share of that speed beside other clients, and the --max-delay that regains half the rest. */
+static const double yielding_share = 0.2;
+enum { HALFWAY_DELAY_MS = 10, FEW_ITEMS = 20000 };
 
 /* Hints beyond so many words are left to --verbose. Tables do not count. */
 enum { WORDS_MAX = 80, WORDS_BESIDE_TABLE_MAX = 150, LAST_LINE_WORDS = 5 };
@@ -81,26 +85,46 @@ static bool reads_everything(const struct dr_plan *p)
     return false;
 }
 
-static void add_time(const struct dr_plan *p, struct dr_str *out)
+/* A batch is followed by the longer of the two rests, not by both. */
+static uint64_t speed_of(const struct dr_tuning *t, double idle_items_s, bool yields)
+{
+    const double won = (double)t->max_delay_ms / (double)(t->max_delay_ms + HALFWAY_DELAY_MS);
+    const double share = yields ? yielding_share + (1 - yielding_share) * won : 1;
+    const uint64_t speed = (uint64_t)ceil(idle_items_s * fmin(share, 1 / (1 + t->sleep_ratio)));
+    return t->rate_items_s > 0 && t->rate_items_s < speed ? t->rate_items_s : speed;
+}
+
+static void add_time(const struct dr_plan *p, bool yields, struct dr_str *out)
 {
     char least[TEXT_BYTES], most[TEXT_BYTES];
-    const uint64_t rate = p->request->tuning.rate_items_s;
-    const uint64_t slow_ms = ms_at(p->estimated, SLOW_ITEMS_S);
+    const struct dr_tuning *t = &p->request->tuning;
+    const uint64_t slow = speed_of(t, SLOW_ITEMS_S, yields), slow_ms = ms_at(p->estimated, slow);
+    (void)dr_human_ms(ms_at(p->estimated, speed_of(t, FAST_ITEMS_S, yields)), least, sizeof least);
     if (p->estimated == 0 && !p->is_estimate_known) {
-        dr_str_add(out, "time: not known, since nothing could be counted");
-    } else if (rate > 0 && rate < SLOW_ITEMS_S) {
-        dr_str_addf(out, "time: %s or longer, at the limit of %s a second",
-                    dr_human_ms(ms_at(p->estimated, rate), least, sizeof least),
-                    dr_human_count(rate, most, sizeof most));
+        dr_str_add(out, "not known, since nothing could be counted");
+    } else if (slow == t->rate_items_s) {
+        dr_str_addf(out, "%s or longer, at the limit of %s a second", least,
+                    dr_human_count(slow, most, sizeof most));
     } else if (slow_ms <= UINT64_C(5) * DR_SECOND_MS) {
-        dr_str_add(out, "time: a few seconds");
+        dr_str_add(out, "a few seconds");
     } else {
-        const uint64_t fast = rate > 0 && rate < FAST_ITEMS_S ? rate : FAST_ITEMS_S;
-        dr_str_addf(out, "time: roughly %s to %s",
-                    dr_human_ms(ms_at(p->estimated, fast), least, sizeof least),
-                    dr_human_ms(slow_ms, most, sizeof most));
+        dr_str_addf(out, "roughly %s to %s", least, dr_human_ms(slow_ms, most, sizeof most));
     }
-    dr_str_add(out, reads_everything(p) ? ", plus reading everything\n" : "\n");
+    dr_str_add(out, reads_everything(p) ? ", plus reading everything" : "");
+}
+
+void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), void *arg)
+{
+    DR_AUTO(str) struct dr_str time = {0};
+    const struct dr_tuning *t = &p->request->tuning;
+    if (p->estimated > FEW_ITEMS && p->request->source_op == 0 && !p->is_atomic &&
+        (t->max_delay_ms > 0 || t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL) &&
+        speed_of(t, SLOW_ITEMS_S, true) < speed_of(t, SLOW_ITEMS_S, false) && has_clients(arg)) {
+        p->expects_yielding = true;
+        add_time(p, true, &time);
+        dr_plan_add_scope(p, "time", "%s, yielding to the application; %s is faster", time.data,
+                          t->max_delay_ms > 0 ? "a larger --max-delay" : "--max-delay 10ms");
+    }
 }
 
 static void add_undo(const struct dr_plan *p, struct dr_str *out)
@@ -165,8 +189,10 @@ static void add_foot(const struct dr_plan *p, struct dr_str *out)
         dr_str_add(out, "nothing due, so nothing to do\n");
         return;
     }
-    if (!p->is_told_by_scope) { /* only parts tell what has to be read */
-        add_time(p, out);
+    if (!p->is_told_by_scope && !p->expects_yielding) { /* only parts tell what has to be read */
+        dr_str_add(out, "time: ");
+        add_time(p, false, out);
+        dr_str_addc(out, '\n');
     }
     add_undo(p, out);
 }

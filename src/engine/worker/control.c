@@ -14,7 +14,7 @@
 #include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 
-enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32 };
+enum { DRIFT_SLACK = 1000, LANE_FORGET_MS = 300000, LOOK_BACK_OPS = 32, YIELD_SHOWN_MS = 5000 };
 
 void dr_control_create(struct dr_queue *q, struct dr_log *log, int64_t only_op,
                        struct dr_control **out)
@@ -359,6 +359,17 @@ void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_c
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
+void dr_control_yield(struct dr_control *c, int64_t op_id, double busy_share, double allowed_ms)
+{
+    (void)pthread_mutex_lock(&c->mutex);
+    struct op_control *o = find_op(c, op_id);
+    if (o != NULL && busy_share < 1 && o->yield_until - dr_mono_now() < YIELD_SHOWN_MS * 2 / 3) {
+        o->yield_until = dr_mono_now() + YIELD_SHOWN_MS; /* seldom: new advice is a write */
+        o->advised_ms = allowed_ms < 5 ? 10 : 2 * allowed_ms;
+    }
+    (void)pthread_mutex_unlock(&c->mutex);
+}
+
 /* Operations that no worker has leased yet get the reason too. */
 static void load_new(struct dr_control *c)
 {
@@ -405,7 +416,12 @@ static void refresh_op(struct dr_control *c, int64_t op_id)
         find_waiting(c, o, &waiting);
         note_stall(&o->claim, &waiting);
         const bool is_waiting = waiting.cause != DR_CAUSE_NONE;
-        must_tell |= o->claim.term == atomic_load(&c->term) && (is_waiting || o->claim.is_waiting);
+        must_tell |= o->claim.term == atomic_load(&c->term) &&
+                     (is_waiting || o->claim.is_waiting || o->yield_until != 0);
+        o->yield_until = o->yield_until > dr_mono_now() ? o->yield_until : 0;
+        if (!is_waiting && o->yield_until != 0) {
+            (void)snprintf(waiting.reason, DR_REASON_BYTES, "--max-delay %.0fms", o->advised_ms);
+        }
         o->claim.is_waiting = is_waiting && o->guard_cause == DR_CAUSE_NONE;
     }
     if (o != NULL && (rc == DR_NOT_FOUND || (!c->is_shared && o->has_ended && o->reserved == 0))) {

@@ -126,6 +126,8 @@ struct op_control {
     char held_reason[DR_REASON_BYTES];  /* a command said "not now": why, until held_until */
     enum dr_cause held_cause;
     dr_mono_ms held_until;
+    dr_mono_ms yield_until;          /* it is shown as yielding until then; or 0 */
+    double advised_ms;               /* the --max-delay to suggest */
     char inability[DR_REASON_BYTES]; /* with claim.is_declined */
     struct op_claim {                /* on shared state */
         uint32_t term; /* of the pool when it was admitted; 0: not yet, or being released */
@@ -211,6 +213,8 @@ void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items,
 /* A command of this operation said "not now" and is asked again after `ms`. */
 void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
                      const char *reason);
+/* After each batch that yields to the application. It is shown for a few seconds. */
+void dr_control_yield(struct dr_control *c, int64_t op_id, double busy_share, double allowed_ms);
 /* Gives the lease's node no work for `ms`: it has failed, or else has yet to confirm a batch. */
 void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
                            const char *reason, bool is_failure);

@@ -468,6 +468,35 @@ def a_daemon_is_not_ready_before_its_policies(site):
 
 
 @case("sqlite")
+def a_backlog_that_grows_twice_is_an_alert(site):
+    policy = {"where": "id > 1", "run_time": "1s", "alert_after": 0, "tuning": {"rate": 10}}
+    site.write(p=policy)
+    for night, added in enumerate((0, 0, 200, 200), 2):  # a backlog that shrinks, one busy day, and a second
+        assert site.listed()["falling_behind"] is None
+        if added:
+            site.add(1000 * night, added)
+        site.at(f"2031-01-0{night}T03:16")
+        said = site.drover("policy", "run", "p")
+    assert "about 400 items" in site.listed()["falling_behind"]
+    assert "falling behind" in said and "--max-delay" in said and "falling behind" in site.drover("policy", "list")
+    assert site.firing() == {"lagging_policies"}
+    site.drover("health")
+    site.write(p=policy | {"where": "id > 2"})
+    assert site.listed()["falling_behind"] is None
+
+
+@case("sqlite")
+def a_run_that_is_slower_than_its_items_arrive_falls_behind(site):
+    site.fill("log", "id INTEGER PRIMARY KEY, at TEXT", "n, datetime('2031-01-01', '-' || n || ' minutes')", 3000)
+    site.write(p={"table": "log", "where": None, "older_than": {"column": "at", "age": "1d"}, "tuning": {"rate": 4}})
+    with running(DROVER, "--data", site.data, "policy", "run", "p"):
+        until(lambda: (site.listed()["last_run"] or {}).get("items"))
+        assert site.listed()["falling_behind"] is None
+        site.at("2031-01-02T13:00")
+        assert "about 150" in site.listed()["falling_behind"]  # 25 hours of one a minute
+
+
+@case("sqlite")
 def silence_is_an_alert(site):
     site.sql("CREATE TABLE other(id INTEGER PRIMARY KEY, at TEXT);"
              "INSERT INTO other VALUES (1, '2030-12-02'), (2, NULL);")

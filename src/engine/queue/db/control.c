@@ -446,8 +446,9 @@ static enum dr_code run_waiting(struct dr_queue *q, struct queue_job *job, struc
         " WHERE id=?4 AND (waiting, waiting_cause, waiting_brake) <> (?1, ?2, ?3)";
     const struct waiting_work *w = (const struct waiting_work *)job;
     const struct dr_waiting *why = &w->waiting;
-    return dr_q_run(&q->w, err, sql, "sssi", why->reason, dr_cause_name(why->cause),
-                    why->cause == DR_CAUSE_BRAKE ? dr_brake_name(why->brake) : "", w->op_id);
+    const char *faster = why->cause == DR_CAUSE_NONE ? why->reason : ""; /* see dr_show_yielding */
+    return dr_q_run(&q->w, err, sql, "sssi", *faster ? "" : why->reason, dr_cause_name(why->cause),
+                    why->cause == DR_CAUSE_BRAKE ? dr_brake_name(why->brake) : faster, w->op_id);
 }
 
 static bool is_same_waiting(const struct dr_waiting *a, const struct dr_waiting *b)
@@ -466,7 +467,8 @@ static bool note_reason(struct dr_queue *q, int64_t op_id, const struct dr_waiti
     }
     bool is_new =
         at == QUEUE_WAITS_MAX || !is_same_waiting(&q->waits[at].waiting, waiting) ||
-        (waiting->cause != DR_CAUSE_NONE && now - q->waits[at].at >= QUEUE_WAITS_AGAIN_MS);
+        (waiting->cause != DR_CAUSE_NONE && now - q->waits[at].at >= QUEUE_WAITS_AGAIN_MS) ||
+        (waiting->reason[0] != '\0' && now - q->waits[at].at >= 10L * QUEUE_WAITS_AGAIN_MS);
     if (at == QUEUE_WAITS_MAX) {
         at = q->waits_next++ % QUEUE_WAITS_MAX;
         q->waits[at].op_id = op_id;

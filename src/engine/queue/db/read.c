@@ -29,7 +29,7 @@ static void fill_causes(struct queue_statement *st, struct dr_op *op)
         op->pause_cause = limit; /* this makes the stop a success */
     }
     op->waiting_cause = dr_cause_of_name(dr_q_text(st, CAUSES_AT + 1));
-    if (op->waiting_cause == DR_CAUSE_BRAKE) {
+    if (op->waiting_cause == DR_CAUSE_BRAKE || dr_q_text(st, CAUSES_AT + 2)[0] == '-') {
         dr_copy_text(op->waiting_brake, sizeof op->waiting_brake, dr_q_text(st, CAUSES_AT + 2));
     }
 }

@@ -23,7 +23,9 @@ SELECT id, operation_group, kind, target, store_url, wish, wish_by, wish_reason,
                         * ((SELECT count(*) FROM lanes WHERE op_id = o.id) - sum(1 - rest))
                         / greatest(steps_leased, 1))
         FROM scans WHERE op_id = o.id),
-       pause_cause, waiting_cause, waiting_brake,
+       pause_cause, waiting_cause, -- A parent yields when its child does.
+       coalesce((SELECT max(c.waiting_brake) FROM operations c WHERE c.parent_id = o.id
+                 AND c.parent_id > 0 AND c.ended_at = 0 AND o.waiting_cause = ''), waiting_brake),
        CASE WHEN started_at > 0 AND is_uid_used = 0 THEN '' ELSE uid END, -- QUEUE_UID
        items_misfit, items_damaged, undo_round,
        origin_installation, origin_op, step_shift, archive_url, source_op,
