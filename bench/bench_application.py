@@ -1,131 +1,131 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an application feels while the older half of its table goes: pgbench or sysbench at a fixed rate, alone and
-beside drover, the script of shapes.py and one plain DELETE. Latency counts from when a transaction was due."""
+"""What an application feels while the older half of its table goes, and how fast it goes. The rival is the script of
+shapes.py with small batches and rests. The contestants take turns in each round, and the medians are shown."""
 import argparse
 import contextlib
-import glob
 import os
-import re
 import shutil
-import signal
+import statistics
 import subprocess
 import time
-from typing import Callable
+from typing import NamedTuple
 
+import application
+import plot
 import shapes
-from bench_shapes import KINDS, run, settle
+from bench_shapes import KINDS, settle
 from bench_sql import OPTIONS
-from sql_database import Database, why_missing  # type: ignore[import]  # bench_sql has put its folder on the path
+from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database, why_missing  # type: ignore[import]
 
-CLIENTS, WARM_UP_S, IDLE_S = 4, 1, 30
-# Both read one of the newer rows and change another.
-PGBENCH = """\\set a random({first}, {last})
-\\set b random({first}, {last})
-BEGIN;
-SELECT who, body FROM t WHERE id = :a;
-UPDATE t SET who = CONCAT('user', :a) WHERE id = :b;
-COMMIT;
-"""
-SYSBENCH = """function thread_init() link = sysbench.sql.driver():connect() end
-function event()
-    local stop = io.open("{stop}")
-    if stop then return true end
-    local a, b = sysbench.rand.uniform({first}, {last}), sysbench.rand.uniform({first}, {last})
-    link:query("BEGIN")
-    link:query("SELECT who, body FROM t WHERE id = " .. a)
-    link:query("UPDATE t SET who = 'user" .. a .. "' WHERE id = " .. b)
-    link:query("COMMIT")
-end
-"""
+ROWS = {"postgres": 600000, "mariadb": 300000, "mysql": 200000}
+STEADY, SATURATING = 500, 0  # transactions a second
+RIVAL = "script 200/4"  # rows in a batch / its rest, as a multiple of its time
 
 
-def write(path: str, text: str) -> str:
-    with open(path, "w", encoding="ascii") as f:
-        f.write(text)
-    return path
+class Turn(NamedTuple):
+    who: str
+    rate: int | None = STEADY  # None: no application
+    away_ms: int = 0
 
 
-def beside_pgbench(job: shapes.Job, rate: int, work: Callable[[], object]) -> float:
-    """Returns the p99 in milliseconds of the transactions that ended during the work."""
-    prefix = os.path.join(job.folder, "latency")
-    script = write(os.path.join(job.folder, "load.sql"), PGBENCH.format(first=job.count + 1, last=2 * job.count))
-    with subprocess.Popen(["pgbench", "-n", "-h127.0.0.1", f"-p{job.db.port}", "-Udrover", f"-c{CLIENTS}", f"-R{rate}",
-                           "-T3600", "-f", script, "-l", f"--log-prefix={prefix}", "drover"], env=job.db.env,
-                          stdout=subprocess.DEVNULL) as load:
-        try:
-            time.sleep(WARM_UP_S)
-            begin = time.time()
-            work()
-        finally:
-            load.send_signal(signal.SIGALRM)
-    latencies = []
-    for path in glob.glob(prefix + ".*"):
-        with open(path, encoding="ascii") as f:
-            latencies += [int(word[2]) / 1000 for word in map(str.split, f)
-                          if int(word[4]) + int(word[5]) / 1e6 > begin]
-        os.remove(path)
-    return sorted(latencies)[len(latencies) * 99 // 100]
+class Result(NamedTuple):
+    rows_s: float
+    p99_ms: float
+    transactions_s: float
 
 
-def beside_sysbench(job: shapes.Job, rate: int, work: Callable[[], object]) -> float:
-    """The same. A checkpoint ends the warm-up."""
-    stop = os.path.join(job.folder, "stop")
-    with contextlib.suppress(FileNotFoundError):
-        os.remove(stop)
-    script = write(os.path.join(job.folder, "load.lua"),
-                   SYSBENCH.format(first=job.count + 1, last=2 * job.count, stop=stop))
-    with subprocess.Popen(["sysbench", script, "--mysql-host=127.0.0.1", f"--mysql-port={job.db.port}",
-                           "--mysql-user=drover", f"--mysql-password={job.db.password}", "--mysql-db=drover",
-                           f"--threads={CLIENTS}", f"--rate={rate}", "--time=0", "--percentile=99",
-                           f"--report-checkpoints={WARM_UP_S}", "run"], stdout=subprocess.PIPE, text=True) as load:
-        try:
-            time.sleep(WARM_UP_S + 0.1)
-            work()
-        finally:
-            write(stop, "")
-        return float(re.findall(r"99th percentile: +([\d.]+)", load.communicate()[0])[-1])
+SCENES = {"near": [Turn("nobody"), Turn(RIVAL), Turn("drover"), Turn("drover 10ms"), Turn("drover", None)],
+          "far": [Turn("nobody"), Turn(RIVAL, away_ms=2), Turn("drover", away_ms=2)],
+          "saturated": [Turn("nobody", SATURATING), Turn(RIVAL, SATURATING), Turn("drover", SATURATING)],
+          "settings": [Turn(who) for who in ("script 200/1", "script 1000/4", "script 1000/1", "script 5000/0",
+                                             "drover 3ms")]}
 
 
-def contest(job: shapes.Job, args: argparse.Namespace) -> None:
-    contestants: dict[str, Callable[[], object]] = {
-        "idle": lambda: time.sleep(IDLE_S),
-        "drover": lambda: run(args.drover, "--data", os.path.join(job.folder, "data"), *job.drover_words()),
-        "script": job.run_script,
-        "one DELETE": lambda: job.db.sql(f"DELETE FROM t WHERE {job.where};")}
-    beside = beside_pgbench if job.db.dialect == "postgres" else beside_sysbench
-    print(f"{f'{job.db.kind}, {job.count} rows go':30} {'seconds':>8} {'p99, ms':>8} {'of idle':>8}")
-    idle = 0.0
-    for name, work in contestants.items():
-        if name != "drover":
-            shapes.copy(job.db, job.shape.key)
-            settle(job.db)
+def act(job: shapes.Job, who: str, args: argparse.Namespace) -> None:
+    """Stops after args.seconds. drover's time includes its plan."""
+    name, *settings = who.split()
+    if name == "nobody":
+        time.sleep(args.seconds)
+    elif name == "script":
+        rows, rest_ratio = map(int, settings[0].split("/"))
+        job.pace = shapes.Pace(rows, rest_ratio, args.seconds)
+        job.run_script()
+    else:
+        done = subprocess.run([args.drover, "--data", os.path.join(job.folder, "data"), *job.drover_words(),
+                               f"--run-time={args.seconds}s", *(f"--max-delay={delay}" for delay in settings)],
+                              capture_output=True, text=True, check=False)
+        if done.returncode != 0 and "run time" not in done.stdout + done.stderr:
+            raise RuntimeError(done.stderr)
+
+
+def take_turn(job: shapes.Job, turn: Turn, args: argparse.Namespace) -> Result:
+    def work() -> None:
         begin = time.monotonic()
-        p99 = beside(job, args.rate, work)
-        idle = idle or p99
-        print(f"{name:30} {time.monotonic() - begin - WARM_UP_S:8.1f} {p99:8.2f} {p99 / idle:8.2f}", flush=True)
+        act(job, turn.who, args)
+        seconds.append(time.monotonic() - begin)
+
+    seconds: list[float] = []
+    felt = application.Felt(0, 0)
+    settle(job.db)
+    with far_port(job.db.port, turn.away_ms) if turn.away_ms else contextlib.nullcontext(job.db.port) as job.port:
+        if turn.rate is None:
+            work()
+        else:
+            felt = application.beside(job, turn.rate, work)
+    if gone := 2 * job.count - job.db.number("SELECT count(*) FROM t"):
+        shapes.copy(job.db, job.shape.key)
+    shutil.rmtree(os.path.join(job.folder, "data"), ignore_errors=True)
+    return Result(gone / seconds[0], *felt)
+
+
+def contest(job: shapes.Job, args: argparse.Namespace) -> dict[Turn, Result]:
+    results: dict[Turn, list[Result]] = {turn: [] for scene in args.scene or SCENES for turn in SCENES[scene]}
+    shapes.copy(job.db, job.shape.key)
+    for _ in range(args.rounds):
+        for turn, all_rounds in results.items():
+            all_rounds.append(take_turn(job, turn, args))
+    medians = {turn: Result(*map(statistics.median, zip(*all_rounds))) for turn, all_rounds in results.items()}
+    print(f"{job.db.kind:28} {'rows/s':>8} {'of rival':>8} {'p99, ms':>8} {'of idle':>8} {'served':>8}  p99 by round")
+    for turn, result in medians.items():
+        rival, idle = medians.get(turn._replace(who=RIVAL)), medians.get(Turn("nobody", turn.rate))
+        shares = [f"{own / other[i]:8.2f}" if other else " " * 8
+                  for i, (own, other) in enumerate(zip(result, (rival, idle, idle)))]
+        name = turn.who + {None: ", alone", SATURATING: ", saturated"}.get(turn.rate, ", far" * bool(turn.away_ms))
+        print(f"{name:28} {result.rows_s:8.0f} {shares[0]} {result.p99_ms:8.2f} {shares[1]} {shares[2]} ",
+              *(f"{one.p99_ms:.1f}" for one in results[turn]), flush=True)
+    return medians
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("drover")
     parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
-    parser.add_argument("--rows", type=int, default=1000000)
-    parser.add_argument("--rate", type=int, default=500, help="transactions a second")
+    parser.add_argument("--rows", type=int)
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--seconds", type=int, default=6, help="of a turn, at most")
     parser.add_argument("--kind", action="append", choices=KINDS)
+    parser.add_argument("--scene", action="append", choices=SCENES)
+    parser.add_argument("--plot", metavar="FILE", help="draw speed against p99, as SVG")
     args = parser.parse_args()
     folder = os.path.realpath(args.dir)
     os.makedirs(folder, exist_ok=True)
-    for kind in args.kind or KINDS:
+    panels = {}
+    for kind in args.kind or ("postgres", "mariadb"):
         if reason := why_missing(kind):
             print(f"SKIP {kind}: {reason}")
             continue
         db = Database(kind, os.path.join(folder, kind), OPTIONS[kind])
         try:
-            shapes.fill(db, "integer", args.rows)
-            contest(shapes.Job(db, shapes.SHAPES[0], args.rows, folder), args)
+            rows = args.rows or ROWS[kind]
+            shapes.fill(db, "integer", rows)
+            medians = contest(shapes.Job(db, shapes.SHAPES[0], rows, folder), args)
         finally:
             db.stop()
-            shutil.rmtree(os.path.join(folder, "data"), ignore_errors=True)
+        panels[kind] = {turn.who: (result.p99_ms, result.rows_s / 1000) for turn, result in medians.items()
+                        if turn == Turn(turn.who)}
+    if args.plot:
+        application.write(args.plot, plot.scatter(panels, "the application's p99, ms", "thousand rows a second"))
 
 
 if __name__ == "__main__":

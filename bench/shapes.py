@@ -3,7 +3,9 @@
 rows a transaction through the best index, the rows synced to a file, then the commit."""
 import contextlib
 import dataclasses
+import math
 import os
+import time
 from typing import Any, BinaryIO, Callable, Iterable, Iterator
 
 import MySQLdb  # type: ignore[import]
@@ -22,6 +24,14 @@ class Shape:
     key: str  # "integer" or "uuid"
     job: str  # "age", "tenants", "keys", "newest" or "mask"
     percent: int  # of the rows go
+
+
+@dataclasses.dataclass(frozen=True)
+class Pace:
+    """Of the script for a job by age."""
+    rows: int = BATCH
+    rest_ratio: float = 0
+    seconds_max: float = math.inf
 
 
 SHAPES = (Shape("backlog", "integer", "age", 50), Shape("backlog-uuid", "uuid", "age", 50),
@@ -64,6 +74,7 @@ class Job:
 
     def __init__(self, db: Database, shape: Shape, rows: int, folder: str):
         self.db, self.shape, self.folder = db, shape, folder
+        self.port, self.pace = db.port, Pace()
         self.count = rows * shape.percent // 100
         self.keys_path = os.path.join(folder, "keys.txt")
         self.index, self.order = ("t_account", "account, at") if shape.job == "tenants" else ("t_at", "at")
@@ -79,7 +90,8 @@ class Job:
         options = {"keys": ["--keys-from", self.keys_path],
                    "newest": ["--keep-newest", str(KEPT), "--newest-by", "at", "--newest-per", "account"],
                    "mask": ["--where", self.where, "--mask", "who=text:masked", "--mask", "body=null"]}
-        return ["sql", "mask" if self.shape.job == "mask" else "purge", "--url", self.db.url, "--table", "t",
+        url = self.db.url.replace(f":{self.db.port}/", f":{self.port}/")
+        return ["sql", "mask" if self.shape.job == "mask" else "purge", "--url", url, "--table", "t",
                 *options.get(self.shape.job, ["--where", self.where]), "--yes", "--quiet"]
 
     def outcome(self) -> str:
@@ -88,7 +100,8 @@ class Job:
 
     def run_script(self, is_checked: bool = False) -> None:
         """`is_checked` adds the least that drover's promises must ask: the plan, the checks and the verification."""
-        with open(os.path.join(self.folder, "rows.tsv"), "wb") as out, contextlib.closing(connect(self.db)) as link:
+        link = connect(self.db, self.port)
+        with open(os.path.join(self.folder, "rows.tsv"), "wb") as out, contextlib.closing(link):
             script = (PostgresScript if self.db.dialect == "postgres" else InnoDbScript)(self, link, out, is_checked)
             work: Callable[[], None] = getattr(script, self.shape.job)
             due = [self.where + " AND body IS NOT NULL" * (self.shape.job == "mask")]
@@ -98,10 +111,11 @@ class Job:
             script.count(due)
 
 
-def connect(db: Database) -> Any:
+def connect(db: Database, port: int = 0) -> Any:
+    port = port or db.port
     if db.dialect == "postgres":
-        return psycopg2.connect(host="127.0.0.1", port=db.port, user="drover", password=db.password)
-    return MySQLdb.connect(host="127.0.0.1", port=db.port, user="drover", passwd=db.password, db="drover", conv={},
+        return psycopg2.connect(host="127.0.0.1", port=port, user="drover", password=db.password)
+    return MySQLdb.connect(host="127.0.0.1", port=port, user="drover", passwd=db.password, db="drover", conv={},
                            use_unicode=False, init_command="SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")
 
 
@@ -148,14 +162,16 @@ class Script:
 
     def spans(self) -> Iterator[str]:
         """Conditions for the batches of a job by age. The index alone tells where each ends."""
-        where = self.job.where
-        while True:
-            self.cursor.execute(f"SELECT CONCAT(at) FROM t WHERE {where} ORDER BY at LIMIT 1 OFFSET {BATCH - 1}")
+        where, pace = self.job.where, self.job.pace
+        until = time.monotonic() + pace.seconds_max
+        while (begin := time.monotonic()) < until:
+            self.cursor.execute(f"SELECT CONCAT(at) FROM t WHERE {where} ORDER BY at LIMIT 1 OFFSET {pace.rows - 1}")
             if not (row := self.cursor.fetchone()):
                 yield where
                 return
             end = row[0].decode() if isinstance(row[0], bytes) else row[0]
             yield f"{where} AND at <= '{end}'"
+            time.sleep((time.monotonic() - begin) * pace.rest_ratio)
             where = f"{self.job.where} AND at > '{end}'"
 
 
