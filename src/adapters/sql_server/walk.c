@@ -354,6 +354,8 @@ void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_
 
 /* ---- count ---- */
 
+enum { SERIAL_COUNT_ROWS_MAX = 10000000 };
+
 /* Without statistics PostgreSQL guesses that a third of the rows match, and would read them all. An
  * order with a limit that it cannot see through makes it follow the index. */
 void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w,
@@ -361,8 +363,10 @@ void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w
 {
     const struct sql_store_table *t = w->table;
     const bool is_blind = q->is_pg && x != NULL && !x->shown.is_partial && t->rows_estimate <= 0;
+    /* A count that is quick anyway should not take several of the application's processors. */
+    const bool is_serial = q->is_pg && x != NULL && t->rows_estimate <= SERIAL_COUNT_ROWS_MAX;
     bool is_first = true;
-    dr_str_add(&q->text, is_blind ? "count(*) FROM (SELECT 1" : "count(*)");
+    dr_str_add(&q->text, is_blind || is_serial ? "count(*) FROM (SELECT 1" : "count(*)");
     /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
      * reads. */
     add_from(q, t,
@@ -374,6 +378,8 @@ void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w
     if (is_blind) {
         dr_str_addf(&q->text, " ORDER BY %s LIMIT (SELECT %" PRId64 ")) drover_rows",
                     t->column[x->column[0]].quoted, INT64_MAX);
+    } else if (is_serial) {
+        dr_str_add(&q->text, " OFFSET 0) drover_rows");
     }
 }
 
