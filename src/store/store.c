@@ -115,9 +115,9 @@ enum dr_code dr_store_health(struct dr_store *s, const char *node, struct dr_hea
     return s->ops->health(s->impl, node, out, err);
 }
 
-enum dr_code dr_store_ping(struct dr_store *s, struct dr_err *err)
+enum dr_code dr_store_ping(struct dr_store *s, uint64_t *waiters_out, struct dr_err *err)
 {
-    return s->ops->ping != NULL ? s->ops->ping(s->impl, err)
+    return s->ops->ping != NULL ? s->ops->ping(s->impl, waiters_out, err)
                                 : dr_fail(err, DR_UNSUPPORTED, "this store cannot be pinged");
 }
 

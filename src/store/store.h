@@ -349,10 +349,8 @@ struct dr_health {
     char reason[256];      /* when not ok: what, and the value against its limit */
     uint32_t valid_ms;     /* how long it may be relied on */
     uint64_t wait_hint_ms; /* when not ok: ask again after */
-    bool has_clients;      /* others are at work there, so the steps should hold back */
-    bool cleans_up_later;  /* much of a batch's work follows its commit, in the background */
-    int64_t requests;      /* a counter of what those others have done */
-    const char *ping_url;  /* of the store that they use, or NULL; valid until the next call */
+    bool has_clients;      /* others are at work there, so the steps should yield */
+    const char *ping_url;  /* of the server at work, or NULL; valid until the next call */
 };
 
 struct dr_shard_ops;     /* shards/shard.h */
@@ -378,8 +376,8 @@ struct dr_store_ops {
     enum dr_code (*erase)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
-                         struct dr_err *err);             /* optional */
-    enum dr_code (*ping)(void *impl, struct dr_err *err); /* optional */
+                         struct dr_err *err);                                    /* optional */
+    enum dr_code (*ping)(void *impl, uint64_t *waiters_out, struct dr_err *err); /* optional */
     enum dr_code (*gauge)(void *impl, const char *query, double *out,
                           struct dr_err *err);               /* optional */
     enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
@@ -460,8 +458,10 @@ DR_MUST enum dr_code dr_store_epoch(struct dr_store *s, const char *collection, 
                                     struct dr_err *err);
 DR_MUST enum dr_code dr_store_health(struct dr_store *s, const char *node, struct dr_health *out,
                                      struct dr_err *err);
-/* The smallest request, in one round trip. Its time shows how long the store makes others wait. */
-DR_MUST enum dr_code dr_store_ping(struct dr_store *s, struct dr_err *err);
+/* The smallest request, in one round trip. Its time shows how long the store makes others wait.
+ * With `waiters_out` it asks instead how many of them wait for a lock or a read; 0 if that is
+ * hidden. */
+DR_MUST enum dr_code dr_store_ping(struct dr_store *s, uint64_t *waiters_out, struct dr_err *err);
 /* The number that a user's query returns. DR_UNSUPPORTED if the store has no such queries. */
 DR_MUST enum dr_code dr_store_gauge(struct dr_store *s, const char *query, double *out,
                                     struct dr_err *err);

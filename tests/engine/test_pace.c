@@ -152,87 +152,39 @@ static void test_slow_items_are_not_taken_for_a_slow_link(void **state)
     assert_int_equal(settle(&p, &t, 0, 2), 1000);
 }
 
-static void test_beside_clients_a_batch_works_for_milliseconds_and_rests(void **state)
+static void test_counted_round_trips_never_take_much_more_than_half_of_a_batch(void **state)
+{
+    const struct dr_tuning t = tuning_of(1, 1000000, 500);
+    for (int link_ms = 90; link_ms < 3000; link_ms += 100) {
+        struct dr_pace p = {.network_ms = link_ms};
+        const uint64_t work_ms = (uint64_t)(link_ms < 250 ? 500 - link_ms : link_ms);
+        assert_in_range(settle(&p, &t, link_ms, 0.1), 9 * work_ms, 11 * work_ms);
+    }
+}
+
+static void test_yielding_begins_small_and_ends_at_full_speed(void **state)
 {
     struct dr_pace p = {.items = 10000};
-    struct dr_tuning t = tuning_of(1, 10000, 500);
-    dr_pace_hold_back(&p, &t, true);
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    dr_pace_yield(&p, &t, true);
     assert_in_range(dr_pace_items(&p, &t), 1, 500);
     assert_false(dr_pace_budget(&p, &t, false).is_unbraked);
-    assert_in_range(settle(&p, &t, 1, 0.01), 200, 300);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 4.1), 27, 29);
-    assert_in_range(dr_pace_rest_ms(&p, &t, 4.1, 900), 27, 29); /* it waited for a bucket */
-    assert_int_equal(dr_pace_rest_ms(&p, &t, 0.1, 0.1), 0);
-    t.sleep_ratio = 10;
-    assert_int_equal(dr_pace_rest_ms(&p, &t, 4, 4), 40);
+    dr_pace_yield(&p, &t, false);
+    assert_int_equal(settle(&p, &t, 1, 0.01), 10000);
+    assert_true(dr_pace_budget(&p, &t, false).is_unbraked);
 }
 
-static void test_a_slow_link_does_not_shrink_held_batches_to_nothing(void **state)
+static void test_a_chosen_target_ends_yielding_unless_a_delay_is_given(void **state)
 {
-    const struct dr_tuning t = tuning_of(1, 10000, 500);
-    for (int link_ms = 5; link_ms < 400; link_ms *= 4) {
-        struct dr_pace p = {0};
-        dr_pace_hold_back(&p, &t, true);
-        const uint64_t items = settle(&p, &t, link_ms, 0.02);
-        assert_in_range(items, 20 * (uint64_t)link_ms, 40 * (uint64_t)link_ms + 50);
-        assert_in_range(dr_pace_rest_ms(&p, &t, link_ms + 3, link_ms + 3), link_ms + 28,
-                        link_ms + 40);
-    }
-}
-
-static void test_held_batches_leave_room_for_the_clean_up_of_the_store(void **state)
-{
-    const struct dr_tuning t = tuning_of(1, 10000, 500);
-    struct dr_pace near = {.cleans_up_later = true}, far = near, alone = near;
-    dr_pace_hold_back(&near, &t, true);
-    dr_pace_hold_back(&far, &t, true);
-    assert_int_equal(settle(&near, &t, 1, 0.001), 100);
-    assert_in_range(settle(&far, &t, 200, 0.001), 2000, 5100);
-    assert_int_equal(settle(&alone, &t, 1, 0.001), 10000);
-}
-
-static void test_held_batches_of_slow_items_keep_the_target(void **state)
-{
-    struct dr_pace p = {0};
-    const struct dr_tuning t = tuning_of(1, 10000, 500);
-    dr_pace_hold_back(&p, &t, true);
-    assert_in_range(settle(&p, &t, 1, 100), 1, 5);
-}
-
-static void test_held_batches_recover_when_the_link_becomes_slow(void **state)
-{
-    struct dr_pace p = {0};
-    const struct dr_tuning t = tuning_of(1, 10000, 500);
-    dr_pace_hold_back(&p, &t, true);
-    (void)settle(&p, &t, 1, 0.01);
-    for (int i = 0; i < 4; i++) {
-        (void)settle(&p, &t, 40, 0.01);
-    }
-    assert_in_range(settle(&p, &t, 40, 0.01), 250, 2500);
-}
-
-static void test_held_batches_keep_the_limits(void **state)
-{
-    struct dr_pace p = {0};
-    const struct dr_tuning t = tuning_of(100, 200, 500);
-    dr_pace_hold_back(&p, &t, true);
-    assert_int_equal(settle(&p, &t, 1, 0.0001), 200);
-    assert_int_equal(settle(&p, &t, 1, 5), 100);
-}
-
-static void test_a_target_or_an_idle_server_ends_holding_back(void **state)
-{
-    for (int has_clients = 0; has_clients < 2; has_clients++) {
-        struct dr_pace p = {0};
-        struct dr_tuning t = tuning_of(1, 10000, 500);
-        dr_pace_hold_back(&p, &t, true);
-        (void)settle(&p, &t, 1, 0.01);
-        t.batch_target_ms = has_clients ? 400 : 500;
-        dr_pace_hold_back(&p, &t, has_clients);
-        assert_int_equal(settle(&p, &t, 1, 0.01), 10000);
-        assert_int_equal(dr_pace_rest_ms(&p, &t, 100, 100), 0);
-        assert_true(dr_pace_budget(&p, &t, false).is_unbraked);
-    }
+    struct dr_tuning t = tuning_of(1, 10000, 500);
+    assert_true(dr_tuning_yields(&t, true));
+    assert_false(dr_tuning_yields(&t, false));
+    t.batch_target_ms = 400;
+    assert_false(dr_tuning_yields(&t, true));
+    t.max_delay_ms = 10;
+    assert_true(dr_tuning_yields(&t, false));
+    t.max_delay_ms = 500;
+    assert_false(dr_tuning_yields(&t, true));
 }
 
 static void test_each_limit_on_speed_or_items_is_a_brake(void **state)
@@ -532,14 +484,10 @@ int main(void)
         cmocka_unit_test(test_the_pace_settles_where_a_batch_takes_its_target),
         cmocka_unit_test(test_a_slow_link_does_not_keep_batches_at_one_item),
         cmocka_unit_test(test_slow_items_are_not_taken_for_a_slow_link),
-        cmocka_unit_test(test_beside_clients_a_batch_works_for_milliseconds_and_rests),
         cmocka_unit_test(test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny),
-        cmocka_unit_test(test_a_slow_link_does_not_shrink_held_batches_to_nothing),
-        cmocka_unit_test(test_held_batches_recover_when_the_link_becomes_slow),
-        cmocka_unit_test(test_held_batches_leave_room_for_the_clean_up_of_the_store),
-        cmocka_unit_test(test_held_batches_of_slow_items_keep_the_target),
-        cmocka_unit_test(test_held_batches_keep_the_limits),
-        cmocka_unit_test(test_a_target_or_an_idle_server_ends_holding_back),
+        cmocka_unit_test(test_counted_round_trips_never_take_much_more_than_half_of_a_batch),
+        cmocka_unit_test(test_yielding_begins_small_and_ends_at_full_speed),
+        cmocka_unit_test(test_a_chosen_target_ends_yielding_unless_a_delay_is_given),
         cmocka_unit_test(test_each_limit_on_speed_or_items_is_a_brake),
         cmocka_unit_test(test_every_code_is_judged_by_its_class),
         cmocka_unit_test(test_the_delay_doubles_up_to_its_ceiling),

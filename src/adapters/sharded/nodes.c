@@ -131,6 +131,7 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
 {
     for (*out = s->nodes; *out != NULL; *out = (*out)->next) {
         if (strcmp((*out)->url, url) == 0) {
+            s->last_node = *out;
             return DR_OK;
         }
     }
@@ -142,7 +143,7 @@ static enum dr_code find_node(struct sharded_store *s, const char *url, struct s
         return rc;
     }
     n->next = s->nodes;
-    *out = s->nodes = n;
+    s->last_node = *out = s->nodes = n;
     return DR_OK;
 }
 

@@ -16,12 +16,13 @@ struct sharded_node {
 
 struct sharded_store {
     struct sharded_node *nodes;
-    struct dr_arena *arena;       /* of the present call */
-    const char *table;            /* in the arena */
-    json_t *map;                  /* as of the present or the last call */
-    struct dr_legal_holds *holds; /* NULL until there are any */
-    uint32_t shard;               /* the one that was scanned last */
-    char gauged[256];             /* the table whose epoch was read last */
+    const struct sharded_node *last_node; /* the one that was opened last; only to compare */
+    struct dr_arena *arena;               /* of the present call */
+    const char *table;                    /* in the arena */
+    json_t *map;                          /* as of the present or the last call */
+    struct dr_legal_holds *holds;         /* NULL until there are any */
+    uint32_t shard;                       /* the one that was scanned last */
+    char gauged[256];                     /* the table whose epoch was read last */
 };
 
 /* One copy of a shard. Valid during a call. */

@@ -54,7 +54,7 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
         const struct dr_health others = *out;
         rc = dr_store_health(n->store, node, out, err);
         out->has_clients |= others.has_clients;
-        out->cleans_up_later |= others.cleans_up_later;
+        out->ping_url = n == s->last_node ? out->ping_url : others.ping_url;
         if (n != s->nodes && others.valid_ms < out->valid_ms) {
             out->valid_ms = others.valid_ms;
         }

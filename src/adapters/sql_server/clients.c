@@ -49,9 +49,27 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     const bool is_certain = (last->were_active & (last->were_active - 1)) != 0;
     const bool is_likely = is_active || (is_first && idle_ms >= 0 && idle_ms < RECENT_MS);
     out->has_clients = is_certain || is_likely;
-    out->cleans_up_later = !x.is_pg; /* InnoDB's purge threads begin at once */
     if (!is_certain && (is_likely || (is_first && idle_ms >= 0))) {
         out->valid_ms = SOON_MS;
     }
     return DR_OK;
+}
+
+enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *err)
+{
+    static const char waiters_sql[] =
+        "SELECT NULL, count(*) FROM pg_catalog.pg_stat_get_activity(NULL) WHERE (wait_event_type = "
+        "'Lock' OR wait_event = 'DataFileRead') AND usesysid IS NOT NULL AND application_name <> "
+        "current_setting('application_name')";
+    struct sql_store *s = impl;
+    if (waiters_out == NULL || (s->blind & SQL_STORE_BRAKE_WAITS) != 0) {
+        return dr_sqldb_exec(s->db, "SELECT 1", NULL, 0, NULL, err);
+    }
+    DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    const struct dr_sql_rows rows = dr_sql_query(
+        &x, "%s",
+        x.is_pg ? waiters_sql : "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'");
+    *waiters_out = rows.count > 0 ? (uint64_t)rows.at[0][1].number : 0;
+    s->blind |= rows.count == 0 ? SQL_STORE_BRAKE_WAITS : 0U;
+    return x.rc == DR_UNREACHABLE ? x.rc : DR_OK;
 }

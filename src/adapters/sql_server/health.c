@@ -9,6 +9,7 @@
 #include "adapters/sql_server/sql_private.h"
 #include "data/warning.h"
 #include "obs/log.h"
+#include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_url.h"
 
 /* A name and a number. */
@@ -308,6 +309,7 @@ enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *ou
     DR_TRY(sql_store_find_node(node, err));
     DR_TRY(sql_store_read_vitals(s, &vitals, err));
     sql_store_judge(&vitals, s, out);
+    out->ping_url = dr_sqldb_url(s->db);
     return out->is_ok && s->holds_back > 0 ? sql_store_read_clients(s, out, err) : DR_OK;
 }
 

@@ -593,6 +593,7 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
                                    struct dr_err *err);
 enum dr_code sql_store_health(void *impl, const char *node, struct dr_health *out,
                               struct dr_err *err);
-/* Sets has_clients and cleans_up_later in a good reading, which may then expire sooner. */
+enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *err);
+/* Sets has_clients in a good reading, which may then expire sooner. */
 enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, struct dr_err *err);
 void sql_store_add_blind(const struct sql_store *s, struct dr_warnings *warnings);

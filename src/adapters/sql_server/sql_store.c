@@ -174,7 +174,7 @@ static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_
         .restore = sql_store_restore, .run = sql_store_command, .legacy = (legacy_form),           \
         .survey_spec = sql_store_survey_spec, .shard = (shard_ops), .identify = identify,          \
         .measure = measure, .check_undo = sql_store_check_undo, .legal = &sql_store_legal_ops,     \
-        .partition = &sql_store_partition_ops, .gauge = gauge,                                     \
+        .partition = &sql_store_partition_ops, .gauge = gauge, .ping = sql_store_ping,             \
     }
 
 const struct dr_store_ops *dr_store_mysql_ops(void)

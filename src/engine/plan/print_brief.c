@@ -11,11 +11,11 @@
 #include "engine/plan/nouns.h"
 #include "obs/log.h"
 
-/* The range of bench/README.md, from a purge with children on a busy server to a plain one. */
+/* The range of bench/README.md, from a purge with children on a slow server to a plain one. */
 enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES = 1024 };
 /* The share of that speed beside other clients, and the --max-delay that regains half the rest. */
 static const double yielding_share = 0.2;
-enum { HALFWAY_DELAY_MS = 10, FEW_ITEMS = 20000 };
+enum { HALFWAY_DELAY_MS = 8, FEW_ITEMS = 20000 };
 
 /* Hints beyond so many words are left to --verbose. Tables do not count. */
 enum { WORDS_MAX = 80, WORDS_BESIDE_TABLE_MAX = 150, LAST_LINE_WORDS = 5 };
@@ -118,7 +118,7 @@ void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), vo
     DR_AUTO(str) struct dr_str time = {0};
     const struct dr_tuning *t = &p->request->tuning;
     if (p->estimated > FEW_ITEMS && p->request->source_op == 0 && !p->is_atomic &&
-        (t->max_delay_ms > 0 || t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL) &&
+        dr_tuning_yields(t, true) &&
         speed_of(t, SLOW_ITEMS_S, true) < speed_of(t, SLOW_ITEMS_S, false) && has_clients(arg)) {
         p->expects_yielding = true;
         add_time(p, true, &time);

@@ -21,6 +21,7 @@ enum {
     LANES_MAX = 1024,
     PRIORITY_MAX = 100,
     SHOWN_BYTES = 64,
+    TINY_BATCH_ITEMS = 50,
 };
 
 void dr_tuning_default(struct dr_tuning *t)
@@ -32,6 +33,15 @@ void dr_tuning_default(struct dr_tuning *t)
         .batch_target_ms = DR_BATCH_TARGET_MS_USUAL,
         .per_node = 1,
     };
+}
+
+/* An operator who has set another target time, or tiny batches, has chosen the pace. */
+bool dr_tuning_yields(const struct dr_tuning *t, bool has_clients)
+{
+    return t->max_delay_ms > 0
+               ? t->max_delay_ms < DR_BATCH_TARGET_MS_USUAL || t->max_delay_ms < t->batch_target_ms
+               : has_clients && t->batch_target_ms == DR_BATCH_TARGET_MS_USUAL &&
+                     t->batch_items_max >= TINY_BATCH_ITEMS;
 }
 
 /* Shortened and sanitised for a message. */

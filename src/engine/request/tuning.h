@@ -35,7 +35,7 @@ struct dr_tuning {
     uint64_t batch_target_ms; /* default 500 */
     uint64_t max_items;       /* 0: no limit; the operation stops (paused, with reason) beyond it */
     uint64_t fence_ms;        /* how long a switch may block writes; 0: as planned */
-    uint64_t max_delay_ms;    /* that slow requests of others may suffer; 0: hardly any */
+    uint64_t max_delay_ms;    /* that slow requests of others may suffer; 0: the default */
     double sleep_ratio;       /* sleep this times the batch's duration after each; default 0 */
     uint32_t per_node;        /* steps at once per node; default 1 */
     uint32_t lanes;           /* steps at once over all nodes; 0: no limit */
@@ -56,5 +56,7 @@ DR_MUST enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct d
 /* DR_INPUT if a job that has been read has a key of the tuning among its own. */
 DR_MUST enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err);
 json_t *dr_tuning_to_json(const struct dr_tuning *t);
+/* Whether batches are paced by the delay that they cause. */
+bool dr_tuning_yields(const struct dr_tuning *t, bool has_clients);
 /* Is `now` inside a quiet window? Then *over_out is when the (union of) window(s) ends. */
 bool dr_tuning_is_quiet(const struct dr_tuning *t, dr_wall_ms now, dr_wall_ms *over_out);

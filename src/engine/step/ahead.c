@@ -11,6 +11,7 @@
 #include "engine/step/step_private.h"
 #include "store/legal_hold.h"
 
+enum { SHRINK_MAX = 6 }; /* a yielding step asks for a quarter of a batch now and then */
 enum { DEPTH_MAX = DR_REMOTE_UPLOADS_MAX - 2, LONG_WAIT_US = 1000, OVERSIZE_FACTOR = 2 };
 enum { BATCHES_ALONE = 3, BRAKED_READS_MAX = 2 };
 
@@ -77,8 +78,10 @@ bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
         return false;
     }
     struct early_batch *e = at(a, a->from);
+    const uint64_t factor =
+        budget->is_unbraked || budget->looked_max > 0 ? OVERSIZE_FACTOR : SHRINK_MAX;
     if (e->epoch != run->spec.range.epoch ||
-        e->batch->count > budget->items_max * (budget->may_exceed ? OVERSIZE_FACTOR : 1)) {
+        e->batch->count > budget->items_max * (budget->may_exceed ? factor : 1)) {
         discard(run);
         return false;
     }
@@ -159,9 +162,10 @@ enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *bu
     struct ahead *a = run->early;
     /* Under a rate nothing is gained. Under max_items, only a batch that fits its turn is used. A
      * probe of few items measures the round trips, and the batches after it are larger again. */
-    const bool is_probe = budget->items_max < a->budget.items_max &&
-                          (budget->items_max == 1 ||
-                           (!budget->is_unbraked && budget->items_max < a->budget.items_max / 2));
+    const bool is_probe =
+        budget->items_max < a->budget.items_max &&
+        (budget->items_max == 1 ||
+         (!budget->is_unbraked && budget->items_max < a->budget.items_max / SHRINK_MAX));
     const bool is_worthwhile = !is_probe && budget->looked_max == 0 &&
                                (budget->may_exceed || budget->items_max == a->budget.items_max);
     a->budget = *budget;

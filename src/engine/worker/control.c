@@ -359,11 +359,11 @@ void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_c
     (void)pthread_mutex_unlock(&c->mutex);
 }
 
-void dr_control_yield(struct dr_control *c, int64_t op_id, double busy_share, double allowed_ms)
+void dr_control_yield(struct dr_control *c, int64_t op_id, double allowed_ms)
 {
     (void)pthread_mutex_lock(&c->mutex);
     struct op_control *o = find_op(c, op_id);
-    if (o != NULL && busy_share < 1 && o->yield_until - dr_mono_now() < YIELD_SHOWN_MS * 2 / 3) {
+    if (o != NULL && o->yield_until - dr_mono_now() < YIELD_SHOWN_MS * 2 / 3) {
         o->yield_until = dr_mono_now() + YIELD_SHOWN_MS; /* seldom: new advice is a write */
         o->advised_ms = allowed_ms < 5 ? 10 : 2 * allowed_ms;
     }

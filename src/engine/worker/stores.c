@@ -2,6 +2,7 @@
 /* The connections of one worker thread: a handle for each URL. */
 #include <string.h>
 
+#include "base/text.h"
 #include "engine/secrecy/secrecy.h"
 #include "engine/worker/worker_private.h"
 #include "sql/db/sqldb_spare.h"
@@ -13,6 +14,7 @@ void dr_worker_close_store(struct worker_store *s)
     dr_layout_destroy(s->layout);
     dr_session_close(&s->session);
     dr_free(s->url);
+    dr_text_wipe(s->ping_url);
     *s = (struct worker_store){0};
 }
 

@@ -29,6 +29,7 @@ enum {
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
     TURN_MS = 2000,
+    SAVE_EVERY_MS = 400,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000,
@@ -222,8 +223,7 @@ static enum dr_code ask_health(struct worker *w, struct worker_store *s, const s
     }
     dr_copy_text(s->health_node, sizeof s->health_node, l->node);
     s->health_until = dr_mono_now() + h.valid_ms;
-    s->has_clients = h.has_clients;
-    s->cleans_up_later = h.cleans_up_later;
+    dr_governor_note_health(w, s, &h);
     return DR_OK;
 }
 
@@ -277,13 +277,6 @@ static enum dr_code ask_brakes(struct worker *w, struct worker_store *s, const s
 
 /* ---- one step ---- */
 
-static void rest(struct worker *w, const struct dr_lease *l, uint64_t ms)
-{
-    if (ms > 0) {
-        (void)dr_wait_ms(ms, is_disturbed, &(struct ask){.worker = w, .lease = l});
-    }
-}
-
 static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
                                   const struct dr_step_report *report, int64_t begin_us,
                                   struct dr_err *err)
@@ -311,6 +304,22 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
     return rc;
 }
 
+/* Yielding batches are too many to sync the queue for each, and their archive tells what they did.
+ * But the next owner can keep to max_items only if no more than one batch is unsaved. */
+static enum dr_code save_progress(struct worker *w, struct dr_lease *l, bool has_limit,
+                                  struct dr_err *err)
+{
+    if (w->pace.is_yielding && !has_limit && !l->is_undo && l->mark.archive_frames > 0 &&
+        dr_mono_now() - w->saved_at < SAVE_EVERY_MS) {
+        return DR_OK;
+    }
+    w->saved_at = dr_mono_now();
+    DR_TRY(dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms,
+                           has_limit && w->pool->control->is_shared, err));
+    dr_fault_mark("worker.saved");
+    return DR_OK;
+}
+
 static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct dr_lease *l,
                               struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
@@ -318,11 +327,9 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     struct op_control o = {0};
     struct dr_step_report report = {0};
     struct dr_control *c = w->pool->control;
+    struct ask ask = {.worker = w, .lease = l};
     DR_TRY(ask_brakes(w, s, l, &o, err));
-    w->pace.cleans_up_later = s->cleans_up_later;
-    dr_pace_hold_back(&w->pace, &o.tuning,
-                      s->has_clients && !l->is_undo && l->kind == DR_STEP_ERASE);
-    struct dr_budget budget = dr_pace_budget(&w->pace, &o.tuning, o.max_items > 0);
+    struct dr_budget budget = dr_governor_begin(w, s, l, &o);
     if (l->kind == DR_STEP_VERIFY) {
         DR_TRY(dr_queue_has_note(w->pool->config->queue, l->op_id, DR_NOTE_KEYS_REWRITTEN,
                                  &budget.is_in_doubt, err));
@@ -353,7 +360,7 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     }
     if (rc == DR_BRAKED && is_counted && budget.items_max == 0) {
         dr_control_spent(c, l->op_id);
-        rest(w, l, IDLE_WAIT_MS); /* others may give back what they hold */
+        (void)dr_wait_ms(IDLE_WAIT_MS, is_disturbed, &ask); /* others may give theirs back */
         return dr_fail(err, DR_STOPPED, "max_items is used up or reserved by other steps");
     }
     if (rc == DR_OK) {
@@ -366,20 +373,18 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
         return rc;
     }
     dr_control_rate_charge(c, l->op_id, report.read, dr_mono_us());
-    const double own_ms = ms - (double)w->bucket.watcher.waited_us / 1000.0;
-    dr_pace_note(&w->pace, &o.tuning, report.read, own_ms,
-                 report.is_full || report.read >= budget.items_max);
-    dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch", "op=%lld step=%lld items=%llu ms=%.1f",
-           (long long)l->op_id, (long long)l->step_id, (unsigned long long)report.items, ms);
+    report.is_full |= report.read >= budget.items_max;
+    const struct dr_yield_step next = dr_governor_end(w, l, &o.tuning, &report, ms);
+    dr_log(w->pool->config->log, DR_LOG_DEBUG, "batch",
+           "op=%lld step=%lld items=%llu ms=%.1f rest_ms=%.1f delay_ms=%.1f", (long long)l->op_id,
+           (long long)l->step_id, (unsigned long long)report.items, ms, next.rest_ms,
+           w->pace.yield.delay_ms);
     w->turn_until = w->turn_until != 0 ? w->turn_until : dr_mono_now() + TURN_MS;
     *is_done = report.is_done;
     l->tries = 0;
     if (!*is_done) {
-        /* The next owner can keep to max_items only if no more than one batch is unsaved. */
-        const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
-        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
-        dr_fault_mark("worker.saved");
-        rest(w, l, dr_pace_rest_ms(&w->pace, &o.tuning, own_ms, ms));
+        rc = save_progress(w, l, is_counted && o.max_items > 0, err);
+        dr_governor_rest(w, next, is_disturbed, &ask);
     }
     return rc;
 }
@@ -442,6 +447,7 @@ static enum dr_code run_step(struct worker *w, struct worker_store *s, struct dr
                               .arg = &ask};
     enum dr_code rc = run_batches(w, s, l, &env, &run, err);
     dr_step_end(run);
+    dr_governor_stop(w);
     if (rc == DR_OK) {
         rc = dr_history_end(w->pool->config->queue, s->session.store, l, err);
     } else {
@@ -658,19 +664,6 @@ static void finish_step(struct worker *w, struct dr_lease *l, enum dr_code code,
     dr_fault_mark("worker.finished");
 }
 
-/* A batch size that suits one store can hurt another. An operation keeps its own between turns. */
-static void exchange_pace(struct worker *w, int64_t op_id, bool is_leaving)
-{
-    struct dr_pace *kept = &w->pool->paces[op_id % POOL_PACES_MAX];
-    (void)pthread_mutex_lock(&w->pool->mutex);
-    if (is_leaving) {
-        *kept = w->pace;
-    } else if (w->pace.op_id != op_id) {
-        w->pace = kept->op_id == op_id ? *kept : (struct dr_pace){.op_id = op_id};
-    }
-    (void)pthread_mutex_unlock(&w->pool->mutex);
-}
-
 static enum dr_code open_lease(struct worker *w, struct dr_lease *l, struct dr_err *err)
 {
     DR_TRY(dr_worker_check_mark(w, l, err));
@@ -705,7 +698,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
     struct dr_err err = {0};
     dr_mono_ms begin = dr_mono_now();
     hold(w, l);
-    exchange_pace(w, l->op_id, false);
+    dr_governor_exchange(w, l->op_id, false);
     w->turn_until = 0;
     w->scan = (struct dr_scan_notes){0};
     dr_batch_reset(w->batch); /* a runner may never fill it */
@@ -718,7 +711,7 @@ static void do_one_step(struct worker *w, struct dr_lease *l)
         rc = check_lease(w, &err); /* the step is not to blame for what followed from that */
     }
     if (rc == DR_STOPPED) {
-        exchange_pace(w, l->op_id, true);
+        dr_governor_exchange(w, l->op_id, true);
     }
     finish_step(w, l, rc, &err, (uint64_t)(dr_mono_now() - begin));
     let_go(w);

@@ -10,6 +10,7 @@
 #include "engine/queue/daemons.h"
 #include "engine/request/request.h"
 #include "engine/step/step.h"
+#include "engine/worker/probe.h"
 #include "engine/worker/worker.h"
 
 enum {
@@ -33,19 +34,16 @@ enum {
 struct dr_pace {
     uint64_t items;     /* 0: nothing measured yet */
     double overhead_ms; /* what a batch of one item takes, where that matters; else 0 */
-    bool is_holding_back;
-    bool cleans_up_later; /* as in dr_health; the caller sets it */
+    double network_ms;  /* of the last batch, as in dr_batch_timing; the caller sets it */
+    bool is_yielding;   /* then `yield` chooses the items */
+    struct dr_yield yield;
     uint32_t batches_since_probe;
     int64_t op_id; /* on which it was measured */
 };
 uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t);
-/* Call before each batch. `has_clients`: others are at work on the store. */
-void dr_pace_hold_back(struct dr_pace *p, const struct dr_tuning *t, bool has_clients);
+void dr_pace_yield(struct dr_pace *p, const struct dr_tuning *t, bool is_on);
 struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning *t,
                                 bool has_max_items);
-/* After a batch of `ms`, of which `own_ms` were not spent waiting for a bucket. */
-uint64_t dr_pace_rest_ms(const struct dr_pace *p, const struct dr_tuning *t, double own_ms,
-                         double ms);
 /* A batch of `read` items took `ms`; `was_full` when it ended at its item limit. */
 void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, double ms,
                   bool was_full);
@@ -214,7 +212,7 @@ void dr_control_rate_charge(struct dr_control *c, int64_t op_id, uint64_t items,
 void dr_control_held(struct dr_control *c, int64_t op_id, uint64_t ms, enum dr_cause cause,
                      const char *reason);
 /* After each batch that yields to the application. It is shown for a few seconds. */
-void dr_control_yield(struct dr_control *c, int64_t op_id, double busy_share, double allowed_ms);
+void dr_control_yield(struct dr_control *c, int64_t op_id, double allowed_ms);
 /* Gives the lease's node no work for `ms`: it has failed, or else has yet to confirm a batch. */
 void dr_control_lane_brake(struct dr_control *c, const struct dr_lease *l, uint64_t ms,
                            const char *reason, bool is_failure);
@@ -259,7 +257,9 @@ struct worker {
     uint32_t term; /* of the control when the step was leased */
     struct dr_batch *batch;
     struct dr_pace pace;
+    struct dr_probe *probe; /* while a step yields; or NULL */
     struct dr_scan_notes scan;
+    dr_mono_ms saved_at;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */
@@ -276,10 +276,25 @@ struct worker {
         struct dr_session session;
         struct dr_layout *layout;
         char health_node[DR_NAME_BYTES];
-        dr_mono_ms health_until;           /* a good reading of health_node holds until then */
-        bool has_clients, cleans_up_later; /* by that reading */
+        dr_mono_ms health_until; /* a good reading of health_node holds until then */
+        bool has_clients;        /* by that reading, */
+        char *ping_url;          /* like this; or NULL */
     } store[WORKER_STORES_MAX];
 };
+
+/* --- governor.c --- */
+
+void dr_governor_note_health(struct worker *w, struct worker_store *s, const struct dr_health *h);
+/* Around each batch. */
+struct dr_budget dr_governor_begin(struct worker *w, const struct worker_store *s,
+                                   const struct dr_lease *l, const struct op_control *o);
+struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
+                                     const struct dr_tuning *t, const struct dr_step_report *report,
+                                     double ms);
+void dr_governor_rest(struct worker *w, struct dr_yield_step step, bool (*is_over)(void *arg),
+                      void *arg);
+void dr_governor_exchange(struct worker *w, int64_t op_id, bool is_leaving);
+void dr_governor_stop(struct worker *w); /* at the end of a step */
 
 /* --- what is counted -----------------------------------------------------------------------------
  */

@@ -71,11 +71,33 @@ static void disconnect(struct dr_sqldb *db)
     db->is_pinned = db->has_idle_limit = false;
 }
 
+static _Thread_local struct dr_sqldb_trips trips;
+
+struct dr_sqldb_trips *dr_sqldb_trips(void)
+{
+    return &trips;
+}
+
+static enum dr_code run_counted(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
+                                uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
+                                void *arg, struct dr_err *err)
+{
+    const int64_t begin_us = dr_mono_us();
+    sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
+    DR_TRY(db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err));
+    const int64_t us = dr_mono_us() - begin_us;
+    if (db->info.dialect != DR_SQL_SQLITE) {
+        trips.count++;
+        trips.least_us = trips.least_us > 0 && trips.least_us < us ? trips.least_us : us;
+        trips.commit_us = strcmp(sql, "COMMIT") == 0 ? us : trips.commit_us;
+    }
+    return DR_OK;
+}
+
 static enum dr_code run_plain(struct dr_sqldb *db, const char *sql, struct dr_err *err)
 {
     uint64_t affected = 0;
-    sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
-    return db->driver->run(db->impl, sql, NULL, 0, &affected, NULL, NULL, err);
+    return run_counted(db, sql, NULL, 0, &affected, NULL, NULL, err);
 }
 
 /* One or two statements for each end of a transaction. */
@@ -358,7 +380,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     dr_free(db);
 }
 
-const char *sqldb_url_of(const struct dr_sqldb *db)
+const char *dr_sqldb_url(const struct dr_sqldb *db)
 {
     return db->url;
 }
@@ -471,8 +493,7 @@ static enum dr_code run_statement(struct dr_sqldb *db, const char *enter, const 
         rc = run_plain(db, enter, err);
     }
     if (rc == DR_OK) {
-        sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
-        rc = db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err);
+        rc = run_counted(db, sql, param, param_count, affected, row, arg, err);
     }
     if (rc == DR_OK && is_shielded) {
         rc = run_plain(db, "RELEASE drover_pin", err);
@@ -498,6 +519,7 @@ enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb
     DR_AUTO(free) char *execute = dr_asprintf("EXECUTE drover_read_%u", n);
     struct dr_sqldb_call call[] = {{.sql = prepare}, {.sql = execute, .row = row, .arg = arg}};
     const enum dr_code rc = db->driver->send(db->impl, is_new ? call : call + 1, 1 + is_new, err);
+    trips.count++;
     if (is_new) { /* after a failure, the name may or may not be taken */
         session->prepared[session->prepared_count++] = rc == DR_OK ? hash : 0;
     }

@@ -44,7 +44,7 @@ DR_MUST enum dr_code dr_sqldb_catalog_text(struct dr_sqldb *db, const char *sql,
                                            struct dr_arena *a, const char **out,
                                            struct dr_err *err);
 
-const char *sqldb_url_of(const struct dr_sqldb *db); /* sqldb.c; NULL for a wrapped connection */
+const char *dr_sqldb_url(const struct dr_sqldb *db); /* NULL for a wrapped connection */
 
 /* MariaDB and MySQL: preparing a statement checks its privileges, those of roles included, and runs
  * nothing. */

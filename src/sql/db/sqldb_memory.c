@@ -34,7 +34,7 @@ static enum dr_code take_version(void *arg, const struct dr_value *v, uint32_t c
 
 static int64_t hash_url(const struct dr_sqldb *db)
 {
-    return (int64_t)(dr_fnv1a(DR_FNV_START, sqldb_url_of(db), strlen(sqldb_url_of(db))) &
+    return (int64_t)(dr_fnv1a(DR_FNV_START, dr_sqldb_url(db), strlen(dr_sqldb_url(db))) &
                      INT64_MAX);
 }
 
@@ -100,7 +100,7 @@ bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db)
         json_decref(spare);
         return false;
     }
-    return json_object_set_new_nocheck(memories, sqldb_url_of(db), spare) == 0;
+    return json_object_set_new_nocheck(memories, dr_sqldb_url(db), spare) == 0;
 }
 
 void dr_sqldb_catalog_end(void)
@@ -139,7 +139,7 @@ static json_t *start_memory(struct dr_sqldb *db)
 
 json_t *sqldb_memory(struct dr_sqldb *db, const char *key)
 {
-    const char *url = db == NULL || memories == NULL ? NULL : sqldb_url_of(db);
+    const char *url = db == NULL || memories == NULL ? NULL : dr_sqldb_url(db);
     if (url != NULL && json_object_get(memories, url) == NULL) {
         (void)json_object_set_new_nocheck(memories, url, start_memory(db));
     }
@@ -149,7 +149,7 @@ json_t *sqldb_memory(struct dr_sqldb *db, const char *key)
 /* Otherwise a stamp from after a migration could vouch for a description from before it. */
 bool sqldb_memory_confirm(struct dr_sqldb *db)
 {
-    json_t *memory = json_object_get(memories, sqldb_url_of(db));
+    json_t *memory = json_object_get(memories, dr_sqldb_url(db));
     if (json_object_get(memory, "is_inherited") == NULL ||
         dr_sqldb_info(db)->dialect != DR_SQL_POSTGRES ||
         read_version(db) == dr_json_get_integer(memory, "version")) {

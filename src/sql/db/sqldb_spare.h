@@ -28,6 +28,13 @@ DR_MUST enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, str
  * only those that begin a transaction or a savepoint. */
 uint64_t dr_sqldb_own_activity(enum dr_dialect dialect);
 
+/* The calling thread's round trips to SQL servers, since it has last zeroed this. */
+struct dr_sqldb_trips {
+    uint64_t count;
+    int64_t least_us, commit_us; /* the quickest one, and the last COMMIT */
+};
+struct dr_sqldb_trips *dr_sqldb_trips(void);
+
 /* ---- for sqldb.c ---- */
 
 enum { SQLDB_PREPARED_MAX = 32 };

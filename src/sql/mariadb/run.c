@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sql/db/sqldb_spare.h"
 #include "sql/mariadb/mariadb_private.h"
 
 enum {
@@ -70,6 +71,7 @@ static enum dr_code prepare(struct mariadb_link_conn *c, const char *sql,
             forget_statement(s);
             return dr_fail_nomem(err);
         }
+        dr_sqldb_trips()->count++;
         if (mysql_stmt_prepare(s->stmt, sql, (unsigned long)strlen(sql)) != 0) {
             enum dr_code rc = mariadb_link_fail_stmt(c, s->stmt, err);
             unsigned number = mysql_stmt_errno(s->stmt);

@@ -16,6 +16,7 @@ enum {
     ROOTS_FIRST = 16,
     ROWS_MAX = 100000,
     SHRINK_FACTOR = 4,
+    TRIPS_PER_TABLE = 8,
     FILL_PERCENT = 85, /* of the budget, since families differ in size */
     PATIENT_PASS = 2,  /* from this pass on, locked chosen rows are waited for */
     TRIES_BEFORE_INSISTING = 3,
@@ -202,6 +203,7 @@ static enum dr_code archive_batch(void *run, struct dr_err *err)
     }
     r->report->items = count_frame(r);
     r->report->read = f->rows;
+    r->report->trips = TRIPS_PER_TABLE * r->model->table_count;
     r->report->bytes = f->bytes;
     r->report->is_full = 2 * f->rows >= r->rows_max;
     const enum dr_code rc = family_journal_sync(r, err);
