@@ -67,6 +67,9 @@ def take_turn(job: shapes.Job, turn: Turn, args: argparse.Namespace) -> Result:
 
     seconds: list[float] = []
     felt = application.Felt(0, 0)
+    if job.db.dialect == "mariadb":  # or it would write the new copy during the turn
+        with contextlib.closing(job.db.connect("root")) as admin:
+            admin.query("FLUSH TABLES t FOR EXPORT")
     settle(job.db)
     with far_port(job.db.port, turn.away_ms) if turn.away_ms else contextlib.nullcontext(job.db.port) as job.port:
         if turn.rate is None:
@@ -103,7 +106,7 @@ def main() -> None:
     parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
     parser.add_argument("--rows", type=int)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=int, default=6, help="of a turn, at most")
+    parser.add_argument("--seconds", type=int, default=8, help="of a turn, at most")
     parser.add_argument("--kind", action="append", choices=KINDS)
     parser.add_argument("--scene", action="append", choices=SCENES)
     parser.add_argument("--plot", metavar="FILE", help="draw speed against p99, as SVG")

@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Deletes families of 13 rows from a parent with 24 child tables, 30 ms away. The rival is drover itself with
+--batch-min 1000. Times are those of the batches and their rests, because the plan is the same for both."""
+import argparse
+import os
+import re
+import shutil
+import statistics
+import subprocess
+
+from bench_sql import OPTIONS
+from far_link import far_port  # type: ignore[import]  # bench_sql has put its folder on the path
+from sql_database import Database, why_missing  # type: ignore[import]
+
+FAMILIES, TABLES, AWAY_MS = 1000, 24, 30
+CONTESTANTS = ("--batch-min 1000", "", "--max-delay 1ms")
+
+
+def purge(program: str, url: str, data: str, options: list[str]) -> float:
+    """Returns the rows a second."""
+    log = subprocess.run([program, "--data", data, "--log-level", "debug", "sql", "purge", "--url", url, "--table",
+                          "runs", "--with-children", "--yes", *options], capture_output=True, text=True,
+                         check=True).stderr
+    shutil.rmtree(data)
+    batches = re.findall(r"batch .* items=([1-9]\d*) ms=(\S+) rest_ms=(\S+)", log)
+    return 1000 * FAMILIES * (1 + TABLES // 2) / sum(float(ms) + float(rest_ms) for _, ms, rest_ms in batches)
+
+
+def contest(db: Database, args: argparse.Namespace) -> None:
+    turns = CONTESTANTS * args.rounds
+    db.sql("CREATE TABLE runs (id int PRIMARY KEY);"
+           f" INSERT INTO runs SELECT seq FROM {db.series(FAMILIES * (len(turns) + 1))};")
+    for i in range(TABLES):
+        db.sql(f"CREATE TABLE part{i} (id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES runs (id) ON DELETE CASCADE);"
+               f" INSERT INTO part{i} SELECT id FROM runs WHERE {i % 2} = 1;")
+    with far_port(db.port, AWAY_MS) as port:
+        speeds = [purge(args.drover, db.url.replace(f":{db.port}/", f":{port}/"), db.folder + "-data",
+                        ["--where", f"id <= {FAMILIES * n}", *options.split()]) for n, options in enumerate(turns, 1)]
+    medians = [statistics.median(speeds[i::len(CONTESTANTS)]) for i in range(len(CONTESTANTS))]
+    for options, median in zip(CONTESTANTS, medians):
+        print(f"{db.kind:9} {options or 'default':17} {median:6.0f} rows/s {median / medians[0]:5.2f}", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("drover")
+    parser.add_argument("dir", help='on the disk to measure; root\'s servers reach it as "nobody"')
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--kind", action="append", choices=OPTIONS)
+    args = parser.parse_args()
+    os.makedirs(args.dir, exist_ok=True)
+    for kind in args.kind or ("postgres", "mariadb"):
+        if reason := why_missing(kind):
+            print(f"SKIP {kind}: {reason}")
+            continue
+        db = Database(kind, os.path.join(os.path.realpath(args.dir), kind), OPTIONS[kind])
+        try:
+            contest(db, args)
+        finally:
+            db.stop()
+
+
+if __name__ == "__main__":
+    main()
