@@ -301,7 +301,8 @@ static json_t *behind_json(const struct dr_policy *p, const struct dr_policy_run
     }
     const char *span = dr_human_ms((uint64_t)ms, (char[DR_NAME_BYTES]){0}, DR_NAME_BYTES);
     const char text[] = "in %s, about %lld items became due and %lld were done; raise --max-delay "
-                        "(max_delay_ms), rate, run_time or max_items, or shorten the quiet hours";
+                        "(max_delay_ms), rate, run_time or max_items, or check the quiet hours and "
+                        "the throttle query";
     return due > done ? json_sprintf(text, span, due, done) : json_null();
 }
 

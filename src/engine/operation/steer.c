@@ -45,10 +45,7 @@ static void adapt_to_rollback(const struct dr_op *op, const json_t *changes,
     tuning->throttle_rollback = op->wish == DR_WISH_ROLLBACK || op->count[DR_S_UNDOING] > 0;
     if (tuning->throttle_rollback && op->rollback_to == 0 &&
         json_object_get(changes, "throttle_rollback") == NULL) {
-        tuning->rate_items_s = tuning->max_delay_ms = 0;
-        tuning->throttle_query[0] = '\0';
-        tuning->sleep_ratio = 0;
-        tuning->quiet_count = 0;
+        dr_tuning_lift_throttle(tuning);
     }
 }
 

@@ -111,6 +111,7 @@ static void add_time(const struct dr_plan *p, bool yields, struct dr_str *out)
         dr_str_addf(out, "roughly %s to %s", least, dr_human_ms(slow_ms, most, sizeof most));
     }
     dr_str_add(out, reads_everything(p) ? ", plus reading everything" : "");
+    dr_str_add(out, t->throttle_query[0] != '\0' ? ", plus waiting for the throttle query" : "");
 }
 
 void dr_plan_tell_yielding(struct dr_plan *p, bool (*has_clients)(void *arg), void *arg)

@@ -35,6 +35,14 @@ void dr_tuning_default(struct dr_tuning *t)
     };
 }
 
+void dr_tuning_lift_throttle(struct dr_tuning *t)
+{
+    t->rate_items_s = t->max_delay_ms = 0;
+    t->sleep_ratio = 0;
+    t->quiet_count = 0;
+    t->throttle_query[0] = '\0';
+}
+
 /* An operator who has set another target time, or tiny batches, has chosen the pace. */
 bool dr_tuning_yields(const struct dr_tuning *t, bool has_clients)
 {

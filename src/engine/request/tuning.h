@@ -56,6 +56,7 @@ DR_MUST enum dr_code dr_tuning_parse(const json_t *j, const char *path, struct d
 /* DR_INPUT if a job that has been read has a key of the tuning among its own. */
 DR_MUST enum dr_code dr_tuning_refuse_loose(const struct dr_jr *job, struct dr_err *err);
 json_t *dr_tuning_to_json(const struct dr_tuning *t);
+void dr_tuning_lift_throttle(struct dr_tuning *t); /* as for a rollback */
 /* Whether batches are paced by the delay that they cause. */
 bool dr_tuning_yields(const struct dr_tuning *t, bool has_clients);
 /* Is `now` inside a quiet window? Then *over_out is when the (union of) window(s) ends. */

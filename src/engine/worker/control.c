@@ -157,10 +157,7 @@ static void store_op(struct dr_control *c, const struct op_control *fresh, const
     /* A limit on erasing must not hold up the rollback that it may have prompted. */
     bool is_rollback = op->wish == DR_WISH_ROLLBACK;
     if (is_rollback && !o->tuning.throttle_rollback) {
-        o->tuning.rate_items_s = o->tuning.max_delay_ms = 0;
-        o->tuning.throttle_query[0] = '\0';
-        o->tuning.sleep_ratio = 0;
-        o->tuning.quiet_count = 0;
+        dr_tuning_lift_throttle(&o->tuning);
     }
     if (is_resumed || is_rollback) {
         o->guard_cause = DR_CAUSE_NONE;
@@ -177,8 +174,10 @@ static enum dr_code keep_run_time(struct dr_control *c, const struct op_control 
         dr_queue_now(c->queue) - op->wanted_since < (dr_wall_ms)o->run_time_ms) {
         return DR_OK;
     }
-    DR_TRY(
-        dr_queue_pause_at_limit(c->queue, op->id, DR_CAUSE_RUN_TIME, "its run time is over", err));
+    DR_AUTO(free)
+    char *why = dr_asprintf("its run time is over%s%.400s",
+                            op->waiting[0] != '\0' ? "; it was waiting: " : "", op->waiting);
+    DR_TRY(dr_queue_pause_at_limit(c->queue, op->id, DR_CAUSE_RUN_TIME, why, err));
     return dr_queue_op(c->queue, o->op_id, op, err);
 }
 

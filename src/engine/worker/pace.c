@@ -58,8 +58,8 @@ struct dr_budget dr_pace_budget(const struct dr_pace *p, const struct dr_tuning 
         b.items_max = b.items_max < slice ? b.items_max : slice;
         b.looked_max = slice;
     }
-    b.is_unbraked =
-        !has_max_items && t->rate_items_s == 0 && t->sleep_ratio <= 0 && !p->is_yielding;
+    b.is_unbraked = !has_max_items && t->rate_items_s == 0 && t->sleep_ratio <= 0 &&
+                    !p->is_yielding && t->throttle_query[0] == '\0';
     return b;
 }
 

@@ -2,6 +2,7 @@
 /* Runs a user's throttle query. On the connection's thread. */
 #include <math.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "sql/db/script.h"
 #include "sql/select/select.h"
@@ -32,7 +33,9 @@ enum dr_code dr_sql_gauge(struct dr_sqldb *db, const char *query, double *out, s
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(db, NULL, err);
     const struct dr_sql_token start = {query, 0},
                               end = {dr_sql_scan_find(x.dialect, query, "; into"), 1};
+    /* MariaDB may read quotes otherwise, and writes files even in a read-only transaction. */
     if (!dr_sql_token_is(dr_sql_scan_after(x.dialect, start), "select with values (") ||
+        strcasestr(query, "outfile") != NULL || strcasestr(query, "dumpfile") != NULL ||
         (end.at != NULL && dr_sql_scan_after(x.dialect, end).len > 0)) {
         return dr_fail(err, DR_INPUT, "it must be one SELECT statement, without INTO");
     }

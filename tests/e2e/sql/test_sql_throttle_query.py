@@ -76,7 +76,8 @@ def the_plan_refuses_a_wrong_query(site):
     create(site)
     writing = "WITH a AS (SELECT 1) DELETE FROM t" if site.kind == "sqlite" else QUERY + " FOR UPDATE"
     slow = "SELECT max(a.id + j.id) FROM " + ", ".join(f"t {name}" for name in "abcdefghij")
-    wrong = ["SELECT 0; DELETE FROM t", "SELECT 'on'", "SELECT 0, 1", writing]
+    wrong = ["SELECT 0; DELETE FROM t", "SELECT 'on'", "SELECT 0, 1", writing,
+             f"""SELECT length("\\"") INTO OUTFILE '{site.folder}-written'"""]
     for query in wrong + [slow, "DELETE FROM t", "SELECT 0 INTO u", "SELECT ?", "SELECT x", " "] * IS_LONG:
         assert "throttle query" in site.purge("t", "id < 5", "--throttle-query", query, code=INPUT), query
     assert len(site.rows("t")) == 20
@@ -171,6 +172,14 @@ def every_node_of_a_sharded_table_is_asked(site):
         assert call("/2")["items"]["done"] == 0
         site.drover("tune", "2", "--throttle-query", "SELECT n > 7 FROM brake")
         reaches(call, "done", "status", op=2)
+
+
+@case("sqlite")
+def a_run_time_that_passes_in_waiting_names_the_query(site):
+    create(site)
+    said = site.purge("t", "id < 5", "--throttle-query", QUERY, "--run-time", "2s", code=None)
+    assert "plus waiting for the throttle query" in said, said
+    assert "it was waiting: the throttle query returned 0.5" in site.drover("explain", "1")
 
 
 sys.exit(run_cases(open_site))
