@@ -12,7 +12,7 @@
 
 #include "engine/worker/yield.h"
 
-enum { SEEDS = 20, SLICE_MS = 20000, SLICES = 6, PAUSE_MS = 250 };
+enum { SEEDS = 20, SLICE_MS = 30000, SLICES = 4, PAUSE_MS = 250 };
 
 struct server {
     double trip_ms, trips, overhead_ms, item_ms;
@@ -106,7 +106,7 @@ static struct run settle(struct server server, uint64_t max_delay_ms, unsigned s
     dr_tuning_default(&r.tuning);
     r.tuning.max_delay_ms = max_delay_ms;
     r.step.items = dr_yield_first_items(&r.tuning);
-    work(&r, 6 * SLICE_MS);
+    work(&r, 4 * SLICE_MS);
     for (int i = 0; i < SLICES; i++) {
         work(&r, SLICE_MS);
         slowest = fmin(slowest, r.items_s);
@@ -260,6 +260,25 @@ static void slow_items_get_small_batches_and_slow_syncs_large_ones(void **state)
     }
 }
 
+static void batches_recover_when_syncs_become_slow(void **state)
+{
+    for (unsigned short seed = 0; seed < SEEDS; seed++) {
+        struct run r = settle(small, 0, seed);
+        r.server.overhead_ms = 20;
+        work(&r, SLICE_MS);
+        assert_true(r.yield.items > 1000);
+    }
+}
+
+static void batches_that_a_rate_has_cut_prove_no_larger_size(void **state)
+{
+    struct run r = settle(small, 0, 0);
+    const struct dr_batch_timing cut = {.items = 10, .was_full = true, .ms = 2};
+    for (int i = 0; i < 1000; i++) {
+        assert_true(dr_yield_next(&r.yield, &r.tuning, &cut).items < 1000);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -273,6 +292,8 @@ int main(void)
         cmocka_unit_test(slow_commits_and_waits_for_locks_count_as_delay),
         cmocka_unit_test(without_a_probe_a_batch_keeps_to_the_tolerance),
         cmocka_unit_test(slow_items_get_small_batches_and_slow_syncs_large_ones),
+        cmocka_unit_test(batches_recover_when_syncs_become_slow),
+        cmocka_unit_test(batches_that_a_rate_has_cut_prove_no_larger_size),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,13 +52,16 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
 {
     const struct dr_sqldb_trips *trips = dr_sqldb_trips();
     const double fixed = fmin((double)trips->count, (double)(FEW_TRIPS + report->trips));
-    const struct dr_batch_timing batch = {
-        .items = report->read,
-        .items_min = report->trips,
-        .was_full = report->is_full,
-        .ms = ms - (double)w->bucket.watcher.waited_us / 1000,
-        .network_ms = fixed > 2 ? fixed * (double)trips->least_us / 1000 : 0,
-        .commit_us = trips->commit_us};
+    const double network_ms = fixed > 2 ? fixed * (double)trips->least_us / 1000 : 0;
+    /* The work is spread over many statements, so each of them may get a few rows. */
+    const bool is_spread = report->trips > 0 && ms < (double)t->batch_target_ms + 2 * network_ms;
+    const struct dr_batch_timing batch = {.items = report->read,
+                                          .items_min =
+                                              is_spread ? report->trips + (uint64_t)network_ms : 0,
+                                          .was_full = report->is_full,
+                                          .ms = ms - (double)w->bucket.watcher.waited_us / 1000,
+                                          .network_ms = network_ms,
+                                          .commit_us = trips->commit_us};
     struct dr_yield_step step = {0};
     w->pace.network_ms = batch.network_ms;
     if (!w->pace.is_yielding) {
@@ -70,7 +73,7 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
     }
     const double rated_ms =
         t->rate_items_s > 0 ? 1000 * (double)batch.items / (double)t->rate_items_s : 0;
-    if (step.is_slowed && step.rest_ms > fmax(rated_ms, ms * t->sleep_ratio)) {
+    if (step.is_slowed && step.rest_ms >= fmax(rated_ms, ms * t->sleep_ratio)) {
         dr_control_yield(w->pool->control, l->op_id, w->pace.yield.allowed_ms);
     }
     step.rest_ms = fmax(step.rest_ms, ms * t->sleep_ratio);

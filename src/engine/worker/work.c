@@ -29,7 +29,6 @@ enum {
     WAIT_SLICE_MS = 200,
     RANK_EVERY_MS = 250,
     TURN_MS = 2000,
-    SAVE_EVERY_MS = 400,
     ANSWER_MS_MAX = 120000,
     BRAKE_LOG_MS = 30000,
     BRAKED_MS = 10000,
@@ -304,22 +303,6 @@ static enum dr_code note_findings(struct worker *w, struct dr_lease *l,
     return rc;
 }
 
-/* Yielding batches are too many to sync the queue for each, and their archive tells what they did.
- * But the next owner can keep to max_items only if no more than one batch is unsaved. */
-static enum dr_code save_progress(struct worker *w, struct dr_lease *l, bool has_limit,
-                                  struct dr_err *err)
-{
-    if (w->pace.is_yielding && !has_limit && !l->is_undo && l->mark.archive_frames > 0 &&
-        dr_mono_now() - w->saved_at < SAVE_EVERY_MS) {
-        return DR_OK;
-    }
-    w->saved_at = dr_mono_now();
-    DR_TRY(dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms,
-                           has_limit && w->pool->control->is_shared, err));
-    dr_fault_mark("worker.saved");
-    return DR_OK;
-}
-
 static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct dr_lease *l,
                               struct dr_step_run *run, bool *is_done, struct dr_err *err)
 {
@@ -383,7 +366,10 @@ static enum dr_code one_batch(struct worker *w, struct worker_store *s, struct d
     *is_done = report.is_done;
     l->tries = 0;
     if (!*is_done) {
-        rc = save_progress(w, l, is_counted && o.max_items > 0, err);
+        /* The next owner can keep to max_items only if no more than one batch is unsaved. */
+        const bool is_durable = c->is_shared && is_counted && o.max_items > 0;
+        rc = dr_secrecy_save(w->pool->config->queue, l, w->pool->lease_ms, is_durable, err);
+        dr_fault_mark("worker.saved");
         dr_governor_rest(w, next, is_disturbed, &ask);
     }
     return rc;

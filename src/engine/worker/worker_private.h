@@ -259,7 +259,6 @@ struct worker {
     struct dr_pace pace;
     struct dr_probe *probe; /* while a step yields; or NULL */
     struct dr_scan_notes scan;
-    dr_mono_ms saved_at;
     dr_mono_ms silent_until; /* no brake is logged before then */
     dr_mono_ms rank_until;   /* no look for more urgent work before then */
     dr_mono_ms turn_until;   /* then a policy makes way for another; 0 before the first batch */

@@ -125,9 +125,9 @@ static void end_window(struct dr_yield *y, double burst_min_ms)
 /* Draws a line through this small batch and the usual one. */
 static void note_overhead(struct dr_yield *y, double share, double busy_ms)
 {
-    const double seen_ms = clamp((busy_ms - share * y->busy_ms) / (1 - share), 0, 1.5 * y->busy_ms);
+    const double seen_ms = clamp((busy_ms - share * y->busy_ms) / (1 - share), 0, 3 * y->busy_ms);
     y->overhead_ms += (seen_ms - y->overhead_ms) *
-                      clamp(y->batch_ms / SMOOTHING_MS, fmax(2 / (double)y->batches, 0.08), 0.5);
+                      clamp(y->busy_ms / SMOOTHING_MS / 2, fmax(2 / (double)y->batches, 0.04), 0.5);
 }
 
 /* A short batch is mostly noise, so it moves the size little. */
@@ -145,7 +145,9 @@ static void resize(struct dr_yield *y, const struct dr_tuning *t, const struct d
     const double most_ms = fmax((double)t->batch_target_ms - y->overhead_ms, least_ms);
     double ratio = (y->overhead_ms + clamp(y->burst_ms, least_ms, most_ms)) / busy_ms;
     ratio = is_new ? fmin(ratio, (double)t->batch_target_ms / busy_ms) : ratio;
-    y->size *= pow(clamp(ratio, weight < 1 ? 0.5 : 0.25, b->was_full ? 2 : 1), weight);
+    y->size *=
+        pow(clamp(ratio, weight < 1 ? 0.5 : 0.25, b->was_full && 2 * b->items >= y->items ? 2 : 1),
+            weight);
     y->size = clamp(fmax(y->size, 2), fmax((double)t->batch_items_min, (double)b->items_min),
                     (double)t->batch_items_max);
     /* MariaDB prepares each new LIMIT anew, so small changes wait. */
@@ -195,9 +197,11 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
             resize(y, t, batch, busy_ms);
         }
     }
-    struct dr_yield_step step = {.items = choose_items(y, batch->items_min),
-                                 .rest_ms = fmin(felt_of(busy_ms) * rest_ratio(y), REST_MS_MAX),
-                                 .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
+    /* The server rests during round trips too, but each of them wakes it. */
+    struct dr_yield_step step = {
+        .items = choose_items(y, batch->items_min),
+        .rest_ms = clamp(felt_of(busy_ms) * rest_ratio(y) - batch->network_ms / 4, 0, REST_MS_MAX),
+        .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
     y->window_busy_ms += busy_ms;
     y->window_ms += batch->ms + step.rest_ms;
     if (y->working.times.count >= WINDOW_PINGS || y->window_ms >= WINDOW_MS_MAX) {

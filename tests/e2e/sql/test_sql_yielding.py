@@ -104,7 +104,7 @@ def an_application_that_waits_for_locks_is_noticed(site):
 
 
 @case("postgres", "mariadb", long=ALL)
-def a_kill_after_unsaved_batches_loses_nothing(site):
+def a_kill_while_yielding_loses_nothing(site):
     for kind, *options in (["purge"], ["mask", "--mask", "price=null"], ["update", "--set", "price = price + 1"],
                            ["purge", "--with-children"], ["purge", "--dest", site.url, "--into", "old"]):
         start_over(site)

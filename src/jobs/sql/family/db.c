@@ -170,11 +170,13 @@ static dr_mono_ms busy_sleep_ms(dr_mono_ms waited_ms)
 static void let_writers_in(struct family_db *db)
 {
     dr_mono_ms held_ms = db->unlocked_at - db->locked_at;
-    if (db->locked_at == 0 || (held_ms < UNSHARED_TURN_MS &&
-                               dr_sql_count(&db->x, "PRAGMA data_version") == db->data_version)) {
+    const bool has_rested = 2 * (dr_mono_now() - db->unlocked_at) > db->unlocked_at - db->begun_at;
+    if (db->locked_at == 0 ||
+        (held_ms < UNSHARED_TURN_MS &&
+         (has_rested || dr_sql_count(&db->x, "PRAGMA data_version") == db->data_version))) {
         return;
     }
-    dr_mono_ms until = db->unlocked_at + busy_sleep_ms(held_ms) + WAKE_UP_MS;
+    dr_mono_ms until = has_rested ? 0 : db->unlocked_at + busy_sleep_ms(held_ms) + WAKE_UP_MS;
     family_set(db, "PRAGMA wal_checkpoint(PASSIVE)");
     dr_mono_ms now = dr_mono_now();
     (void)dr_wait_ms(now < until ? (uint64_t)(until - now) : 0, NULL, NULL);
@@ -185,7 +187,8 @@ static bool prepare_transaction(struct family_db *db)
 {
     if (db->x.dialect == DR_SQL_SQLITE) {
         let_writers_in(db);
-        db->locked_at = db->locked_at == 0 ? dr_mono_now() : db->locked_at;
+        db->begun_at = dr_mono_now();
+        db->locked_at = db->locked_at == 0 ? db->begun_at : db->locked_at;
     }
     tune_for_lists(db); /* the loader sends its statements itself */
     return family_is_connected(db);

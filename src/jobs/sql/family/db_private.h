@@ -22,6 +22,7 @@ struct family_db {
 
     /* SQLite: since when other writers have had no turn, and when the write lock was released */
     dr_mono_ms locked_at, unlocked_at;
+    dr_mono_ms begun_at;   /* the last of the transactions between those two */
     uint64_t data_version; /* when the file was opened */
     bool has_bad_text;     /* it would stop the real run too, so a rehearsal must not forgive it */
     struct dr_err err;     /* of `x` */
