@@ -88,7 +88,8 @@ def contest(job: shapes.Job, args: argparse.Namespace) -> dict[Turn, Result]:
     for _ in range(args.rounds):
         for turn, all_rounds in results.items():
             all_rounds.append(take_turn(job, turn, args))
-    medians = {turn: Result(*map(statistics.median, zip(*all_rounds))) for turn, all_rounds in results.items()}
+    medians = {turn: Result(*(float(statistics.median(column)) for column in zip(*all_rounds)))
+               for turn, all_rounds in results.items()}
     print(f"{job.db.kind:28} {'rows/s':>8} {'of rival':>8} {'p99, ms':>8} {'of idle':>8} {'served':>8}  p99 by round")
     for turn, result in medians.items():
         rival, idle = medians.get(turn._replace(who=RIVAL)), medians.get(Turn("nobody", turn.rate))

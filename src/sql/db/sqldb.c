@@ -71,13 +71,6 @@ static void disconnect(struct dr_sqldb *db)
     db->is_pinned = db->has_idle_limit = false;
 }
 
-static _Thread_local struct dr_sqldb_trips trips;
-
-struct dr_sqldb_trips *dr_sqldb_trips(void)
-{
-    return &trips;
-}
-
 static enum dr_code run_counted(struct dr_sqldb *db, const char *sql, const struct dr_value *param,
                                 uint32_t param_count, uint64_t *affected, dr_sqldb_row_fn row,
                                 void *arg, struct dr_err *err)
@@ -85,11 +78,8 @@ static enum dr_code run_counted(struct dr_sqldb *db, const char *sql, const stru
     const int64_t begin_us = dr_mono_us();
     sqldb_spare_note(&db->opened, sql, db->tx == TX_OPEN);
     DR_TRY(db->driver->run(db->impl, sql, param, param_count, affected, row, arg, err));
-    const int64_t us = dr_mono_us() - begin_us;
     if (db->info.dialect != DR_SQL_SQLITE) {
-        trips.count++;
-        trips.least_us = trips.least_us > 0 && trips.least_us < us ? trips.least_us : us;
-        trips.commit_us = strcmp(sql, "COMMIT") == 0 ? us : trips.commit_us;
+        sqldb_note_trip(sql, dr_mono_us() - begin_us);
     }
     return DR_OK;
 }
@@ -238,17 +228,6 @@ enum dr_code dr_sqldb_open(const char *url, struct dr_sqldb **out, struct dr_err
     return DR_OK;
 }
 
-/* `options` begins with &. The caller frees the result. */
-static char *join_options(const char *url, const struct dr_str *options)
-{
-    const char *mark = strchr(url, '?');
-    const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
-    if (options->len == 0) {
-        return dr_strdup(url);
-    }
-    return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
-}
-
 enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
                                    struct dr_sqldb **out, struct dr_err *err)
 {
@@ -263,7 +242,7 @@ enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *u
         parsed.client_group == NULL) {
         dr_sqldb_url_add(&options, "dbname", primary->info.database);
     }
-    DR_AUTO(secret) char *whole = rc == DR_OK ? join_options(url, &options) : NULL;
+    DR_AUTO(secret) char *whole = rc == DR_OK ? dr_sqldb_url_join(url, &options) : NULL;
     if (rc == DR_OK) {
         rc = open_as(parsed.dialect, whole, out, err);
     }
@@ -287,7 +266,7 @@ enum dr_code dr_sqldb_complete_url(const char *url, char **out, struct dr_err *e
         rc = driver->complete(url, &options, NULL);
     }
     if (rc == DR_OK && (options.len > 0)) {
-        *out = join_options(has_keywords ? "postgres://" : url, &options);
+        *out = dr_sqldb_url_join(has_keywords ? "postgres://" : url, &options);
     }
     dr_sqldb_url_fini(&parsed);
     char *more = NULL;
@@ -519,7 +498,7 @@ enum dr_code sqldb_query_prepared(struct dr_sqldb *db, const char *sql, dr_sqldb
     DR_AUTO(free) char *execute = dr_asprintf("EXECUTE drover_read_%u", n);
     struct dr_sqldb_call call[] = {{.sql = prepare}, {.sql = execute, .row = row, .arg = arg}};
     const enum dr_code rc = db->driver->send(db->impl, is_new ? call : call + 1, 1 + is_new, err);
-    trips.count++;
+    dr_sqldb_trips()->count++;
     if (is_new) { /* after a failure, the name may or may not be taken */
         session->prepared[session->prepared_count++] = rc == DR_OK ? hash : 0;
     }

@@ -50,6 +50,7 @@ struct sqldb_spare {
 };
 /* Call it for every statement of the connection. */
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction);
+void sqldb_note_trip(const char *sql, int64_t us);
 bool sqldb_spare_take(const char *url, struct sqldb_spare *out);
 /* If this returns true, the connection is no longer the caller's. */
 bool sqldb_spare_keep(const char *url, struct sqldb_spare *spare, bool is_idle);

@@ -567,3 +567,13 @@ bool dr_sqldb_reads_default_files(void)
 {
     return reads_default_files;
 }
+
+char *dr_sqldb_url_join(const char *url, const struct dr_str *options)
+{
+    const char *mark = strchr(url, '?');
+    const bool is_open = mark != NULL && (mark[1] == '\0' || url[strlen(url) - 1] == '&');
+    if (options->len == 0) {
+        return dr_strdup(url);
+    }
+    return dr_asprintf("%s%s%s", url, is_open ? "" : mark == NULL ? "?" : "&", options->data + 1);
+}

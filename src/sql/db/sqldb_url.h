@@ -68,3 +68,5 @@ bool dr_sqldb_reads_default_files(void);
 /* dr_sqldb_open for a server that is only asked how far it is behind. Its URL needs no database. */
 DR_MUST enum dr_code dr_sqldb_open_replica(const struct dr_sqldb *primary, const char *url,
                                            struct dr_sqldb **out, struct dr_err *err);
+/* `options` begins with &. The caller frees the result. */
+char *dr_sqldb_url_join(const char *url, const struct dr_str *options);

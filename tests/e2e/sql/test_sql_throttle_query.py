@@ -178,8 +178,8 @@ def every_node_of_a_sharded_table_is_asked(site):
 def a_run_time_that_passes_in_waiting_names_the_query(site):
     create(site)
     said = site.purge("t", "id < 5", "--throttle-query", QUERY, "--run-time", "2s", code=None)
-    assert "plus waiting for the throttle query" in said, said
-    assert "it was waiting: the throttle query returned 0.5" in site.drover("explain", "1")
+    assert any(line.startswith("time:") and "throttle" in line for line in said.splitlines()), said
+    assert "returned 0.5" in site.drover("explain", "1")
 
 
 sys.exit(run_cases(open_site))

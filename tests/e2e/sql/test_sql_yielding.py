@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
+# labels: long tsan=an_application_that_waits threads=src/engine/worker/probe.c
 """Beside an application, drover yields and says so. Neither that nor distance loses a row."""
 import contextlib
 import json
