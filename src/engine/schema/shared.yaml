@@ -29,7 +29,7 @@ tuning: &tuning
   description: speed and working hours
   properties:
     rate: {<<: *count, description: items per second; 0 is no limit (default 0)}
-    max_delay_ms: {<<: *span, description: how much longer the application's slow requests may take (default 0)}
+    max_delay_ms: {<<: *span, description: how much longer the application's slow requests may take; about 1 ms if it is 0 or left out}
     throttle_query: {<<: *text, description: wait while this SQL query returns more than 0}
     batch_target_ms: {<<: *span, description: how long a batch should take (default 500)}
     batch_items_min: {<<: *count, description: items in the smallest batch (default 1)}
