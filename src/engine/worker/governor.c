@@ -7,7 +7,7 @@
 #include "base/backoff.h"
 #include "base/text.h"
 #include "engine/worker/worker_private.h"
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb_trips.h"
 
 enum { FEW_TRIPS = 10, PROBE_AFTER_MS = 100, SETTLE_MS = 30, PAUSE_MS = 220 };
 

@@ -16,6 +16,7 @@
 #include "sql/db/sqldb_fence.h"
 #include "sql/db/sqldb_memory_private.h"
 #include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb_trips.h"
 #include "sql/db/sqldb_url.h"
 #include "sql/text/sqltext.h"
 

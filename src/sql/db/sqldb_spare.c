@@ -59,20 +59,6 @@ void dr_sqldb_spare_close(bool takes_all)
     (void)pthread_mutex_unlock(&mutex);
 }
 
-static _Thread_local struct dr_sqldb_trips trips;
-
-struct dr_sqldb_trips *dr_sqldb_trips(void)
-{
-    return &trips;
-}
-
-void sqldb_note_trip(const char *sql, int64_t us)
-{
-    trips.count++;
-    trips.least_us = trips.least_us > 0 && trips.least_us < us ? trips.least_us : us;
-    trips.commit_us = strcmp(sql, "COMMIT") == 0 ? us : trips.commit_us;
-}
-
 static _Atomic uint64_t sent[DR_SQL_DIALECTS];
 
 uint64_t dr_sqldb_own_activity(enum dr_dialect dialect)

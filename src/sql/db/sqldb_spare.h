@@ -28,13 +28,6 @@ DR_MUST enum dr_code dr_sqldb_borrow(const char *url, struct dr_sqldb **out, str
  * only those that begin a transaction or a savepoint. */
 uint64_t dr_sqldb_own_activity(enum dr_dialect dialect);
 
-/* The calling thread's round trips to SQL servers, since it has last zeroed this. */
-struct dr_sqldb_trips {
-    uint64_t count;
-    int64_t least_us, commit_us; /* the quickest one, and the last COMMIT */
-};
-struct dr_sqldb_trips *dr_sqldb_trips(void);
-
 /* ---- for sqldb.c ---- */
 
 enum { SQLDB_PREPARED_MAX = 32 };
@@ -50,7 +43,6 @@ struct sqldb_spare {
 };
 /* Call it for every statement of the connection. */
 void sqldb_spare_note(struct sqldb_spare *spare, const char *sql, bool is_in_transaction);
-void sqldb_note_trip(const char *sql, int64_t us);
 bool sqldb_spare_take(const char *url, struct sqldb_spare *out);
 /* If this returns true, the connection is no longer the caller's. */
 bool sqldb_spare_keep(const char *url, struct sqldb_spare *spare, bool is_idle);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "sql/db/sqldb_spare.h"
+#include "sql/db/sqldb_trips.h"
 #include "sql/mariadb/mariadb_private.h"
 
 enum {
