@@ -121,10 +121,11 @@ enum dr_code dr_store_ping(struct dr_store *s, uint64_t *waiters_out, struct dr_
                                 : dr_fail(err, DR_UNSUPPORTED, "this store cannot be pinged");
 }
 
-enum dr_code dr_store_gauge(struct dr_store *s, const char *query, double *out, struct dr_err *err)
+enum dr_code dr_store_gauge(struct dr_store *s, const char *collection, const char *query,
+                            double *out, struct dr_err *err)
 {
     return s != NULL && s->ops->gauge != NULL
-               ? s->ops->gauge(s->impl, query, out, err)
+               ? s->ops->gauge(s->impl, collection, query, out, err)
                : dr_fail(err, DR_UNSUPPORTED, "only a job on SQL rows can have one");
 }
 

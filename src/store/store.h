@@ -378,7 +378,7 @@ struct dr_store_ops {
     enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
                          struct dr_err *err);                                    /* optional */
     enum dr_code (*ping)(void *impl, uint64_t *waiters_out, struct dr_err *err); /* optional */
-    enum dr_code (*gauge)(void *impl, const char *query, double *out,
+    enum dr_code (*gauge)(void *impl, const char *collection, const char *query, double *out,
                           struct dr_err *err);               /* optional */
     enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
     void (*rest)(void *impl);                                /* optional */
@@ -463,8 +463,8 @@ DR_MUST enum dr_code dr_store_health(struct dr_store *s, const char *node, struc
  * hidden. */
 DR_MUST enum dr_code dr_store_ping(struct dr_store *s, uint64_t *waiters_out, struct dr_err *err);
 /* The number that a user's query returns. DR_UNSUPPORTED if the store has no such queries. */
-DR_MUST enum dr_code dr_store_gauge(struct dr_store *s, const char *query, double *out,
-                                    struct dr_err *err);
+DR_MUST enum dr_code dr_store_gauge(struct dr_store *s, const char *collection, const char *query,
+                                    double *out, struct dr_err *err);
 /* Exact number of items of the range. DR_UNSUPPORTED without DR_CAN_COUNT. */
 DR_MUST enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range,
                                     uint64_t *rows_out, struct dr_err *err);

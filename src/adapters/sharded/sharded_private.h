@@ -22,7 +22,6 @@ struct sharded_store {
     json_t *map;                          /* as of the present or the last call */
     struct dr_legal_holds *holds;         /* NULL until there are any */
     uint32_t shard;                       /* the one that was scanned last */
-    char gauged[256];                     /* the table whose epoch was read last */
 };
 
 /* One copy of a shard. Valid during a call. */

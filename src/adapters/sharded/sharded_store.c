@@ -36,8 +36,6 @@ static enum dr_code refuse_survey(void *impl, const char *database, const struct
 static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epoch_out,
                                struct dr_err *err)
 {
-    struct sharded_store *s = impl;
-    dr_copy_text(s->gauged, sizeof s->gauged, collection);
     *epoch_out = 0;
     return DR_OK;
 }
@@ -65,17 +63,18 @@ static enum dr_code read_health(void *impl, const char *node, struct dr_health *
     return rc;
 }
 
-static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+static enum dr_code gauge(void *impl, const char *collection, const char *query, double *out,
+                          struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    DR_TRY(sharded_begin(s, s->gauged, err));
+    DR_TRY(sharded_begin(s, collection, err));
     for (uint32_t i = 0; i < sharded_count(s); i++) {
         for (uint32_t copy = 0; copy < sharded_copies(s, i); copy++) {
             DR_TRY(sharded_open(s, i, copy, NULL, &(struct sharded_copy){0}, err));
         }
     }
     for (const struct sharded_node *n = s->nodes; n != NULL; n = n->next) {
-        DR_TRY(sharded_end(s, dr_store_gauge(n->store, query, out, err), err));
+        DR_TRY(sharded_end(s, dr_store_gauge(n->store, collection, query, out, err), err));
     }
     return DR_OK;
 }

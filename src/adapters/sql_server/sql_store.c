@@ -158,7 +158,8 @@ static enum dr_code measure(void *impl, struct dr_table_size *size, struct dr_er
     return dr_sql_table_measure(((struct sql_store *)impl)->db, size, err);
 }
 
-static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+static enum dr_code gauge(void *impl, const char *collection, const char *query, double *out,
+                          struct dr_err *err)
 {
     return dr_sql_gauge(((struct sql_store *)impl)->db, query, out, err);
 }

@@ -187,7 +187,8 @@ static int is_overdue(void *deadline)
     return dr_mono_now() > *(dr_mono_ms *)deadline;
 }
 
-static enum dr_code gauge(void *impl, const char *query, double *out, struct dr_err *err)
+static enum dr_code gauge(void *impl, const char *collection, const char *query, double *out,
+                          struct dr_err *err)
 {
     struct sqlite_node *n = ((struct sqlite_store *)impl)->layout;
     dr_mono_ms deadline = dr_mono_now() + GAUGE_MS;

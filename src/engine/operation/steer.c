@@ -9,7 +9,6 @@
 #include "engine/queue/children.h"
 #include "engine/queue/history.h"
 #include "engine/secrecy/secrecy.h"
-#include "store/sharded.h"
 
 bool dr_op_is_approved(const struct dr_op *op)
 {
@@ -52,10 +51,7 @@ static void adapt_to_rollback(const struct dr_op *op, const json_t *changes,
 enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char *query,
                           double *out, struct dr_err *err)
 {
-    if (store != NULL && strcmp(dr_store_url(store), DR_SHARDED_URL) == 0) {
-        DR_TRY(dr_store_epoch(store, target, &(uint64_t){0}, err)); /* chooses the table's nodes */
-    }
-    const enum dr_code rc = dr_store_gauge(store, query, out, err);
+    const enum dr_code rc = dr_store_gauge(store, target, query, out, err);
     const enum dr_code code = rc == DR_UNREACHABLE ? rc : DR_INPUT;
     return rc == DR_OK ? DR_OK : dr_fail(err, code, "the throttle query failed: %s", err->msg);
 }
