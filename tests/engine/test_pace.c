@@ -174,6 +174,17 @@ static void test_yielding_begins_small_and_ends_at_full_speed(void **state)
     assert_true(dr_pace_budget(&p, &t, false).is_unbraked);
 }
 
+static void test_yielding_keeps_the_size_that_slow_items_or_a_timeout_have_set(void **state)
+{
+    const struct dr_tuning t = tuning_of(1, 10000, 500);
+    const struct dr_batch_timing empty = {.ms = 1};
+    struct dr_pace p = {.items = 20};
+    dr_pace_yield(&p, &t, true);
+    assert_int_equal(dr_yield_next(&p.yield, &t, &empty).items, 20);
+    dr_pace_note(&p, &t, 1, 30000, false);
+    assert_int_equal(dr_yield_next(&p.yield, &t, &empty).items, 5);
+}
+
 static void test_a_chosen_target_ends_yielding_unless_a_delay_is_given(void **state)
 {
     struct dr_tuning t = tuning_of(1, 10000, 500);
@@ -487,6 +498,7 @@ int main(void)
         cmocka_unit_test(test_the_noise_of_a_large_overhead_does_not_keep_batches_tiny),
         cmocka_unit_test(test_counted_round_trips_never_take_much_more_than_half_of_a_batch),
         cmocka_unit_test(test_yielding_begins_small_and_ends_at_full_speed),
+        cmocka_unit_test(test_yielding_keeps_the_size_that_slow_items_or_a_timeout_have_set),
         cmocka_unit_test(test_a_chosen_target_ends_yielding_unless_a_delay_is_given),
         cmocka_unit_test(test_each_limit_on_speed_or_items_is_a_brake),
         cmocka_unit_test(test_every_code_is_judged_by_its_class),

@@ -22,7 +22,9 @@ struct server {
     double stalls;    /* the share of pings and batches that take 30 ms longer */
     double commit_ms; /* per item */
     double hot_rows;  /* the share of rows that the application is about to write */
-    bool refuses_probe;
+    double sync_ms;   /* of each commit */
+    uint64_t spread;
+    bool refuses_probe, only_reads;
 };
 static const struct server small = {0.05,        6, 2, 0.005, .queue_ms = 0.04, .crowding = 0.03,
                                     .noise = 0.2};
@@ -79,7 +81,11 @@ static void work(struct run *r, double for_ms)
             .was_full = true,
             .ms = busy_ms + network_ms,
             .network_ms = network_ms,
-            .commit_us = (int64_t)(1000 * (s->trip_ms + 0.3 + n * s->commit_ms))};
+            .spread = s->spread,
+            .commit_us =
+                s->only_reads
+                    ? 0
+                    : (int64_t)(1000 * (s->trip_ms + 0.3 + s->sync_ms + n * s->commit_ms))};
         ping_for(r, &r->yield.working, batch.ms, busy_ms);
         r->step = dr_yield_next(&r->yield, &r->tuning, &batch);
         assert_in_range(r->step.items, 1, r->tuning.batch_items_max);
@@ -105,7 +111,8 @@ static struct run settle(struct server server, uint64_t max_delay_ms, unsigned s
     double slowest = INFINITY, fastest = 0;
     dr_tuning_default(&r.tuning);
     r.tuning.max_delay_ms = max_delay_ms;
-    r.step.items = dr_yield_first_items(&r.tuning);
+    dr_yield_init(&r.yield, &r.tuning);
+    r.step.items = r.yield.items;
     work(&r, 4 * SLICE_MS);
     for (int i = 0; i < SLICES; i++) {
         work(&r, SLICE_MS);
@@ -279,6 +286,27 @@ static void batches_that_a_rate_has_cut_prove_no_larger_size(void **state)
     }
 }
 
+static void a_stretch_without_commits_does_not_make_later_ones_look_slow(void **state)
+{
+    struct server s = large;
+    s.sync_ms = 5;
+    struct run r = settle(s, 0, 0);
+    r.server.only_reads = true;
+    work(&r, 5000);
+    r.server = s;
+    work(&r, 10000);
+    assert_between(r.share, 0.85, 1);
+}
+
+static void a_batch_of_a_family_reaches_all_its_tables(void **state)
+{
+    struct server s = small;
+    s.item_ms = 0.5;
+    assert_in_range(settle(s, 0, 0).yield.items, 1, 10);
+    s.spread = 100;
+    assert_in_range(settle(s, 0, 0).yield.items, 100, 135);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +320,8 @@ int main(void)
         cmocka_unit_test(slow_commits_and_waits_for_locks_count_as_delay),
         cmocka_unit_test(without_a_probe_a_batch_keeps_to_the_tolerance),
         cmocka_unit_test(slow_items_get_small_batches_and_slow_syncs_large_ones),
+        cmocka_unit_test(a_stretch_without_commits_does_not_make_later_ones_look_slow),
+        cmocka_unit_test(a_batch_of_a_family_reaches_all_its_tables),
         cmocka_unit_test(batches_recover_when_syncs_become_slow),
         cmocka_unit_test(batches_that_a_rate_has_cut_prove_no_larger_size),
     };

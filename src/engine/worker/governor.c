@@ -52,12 +52,10 @@ struct dr_yield_step dr_governor_end(struct worker *w, const struct dr_lease *l,
 {
     const struct dr_sqldb_trips *trips = dr_sqldb_trips();
     const double fixed = fmin((double)trips->count, (double)(FEW_TRIPS + report->trips));
-    const double network_ms = fixed > 2 ? fixed * (double)trips->least_us / 1000 : 0;
-    /* The work is spread over many statements, so each of them may get a few rows. */
-    const bool is_spread = report->trips > 0 && ms < (double)t->batch_target_ms + 2 * network_ms;
+    /* Only a transaction is sure to have a statement that costs the server nothing: its BEGIN. */
+    const double network_ms = trips->commit_us > 0 ? fixed * (double)trips->least_us / 1000 : 0;
     const struct dr_batch_timing batch = {.items = report->read,
-                                          .items_min =
-                                              is_spread ? report->trips + (uint64_t)network_ms : 0,
+                                          .spread = report->trips,
                                           .was_full = report->is_full,
                                           .ms = ms - (double)w->bucket.watcher.waited_us / 1000,
                                           .network_ms = network_ms,

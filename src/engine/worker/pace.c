@@ -39,9 +39,9 @@ uint64_t dr_pace_items(const struct dr_pace *p, const struct dr_tuning *t)
 void dr_pace_yield(struct dr_pace *p, const struct dr_tuning *t, bool is_on)
 {
     if (is_on && !p->is_yielding) {
-        const uint64_t first = dr_yield_first_items(t);
-        p->items = p->items > 0 && p->items < first ? p->items : first;
-        p->yield = (struct dr_yield){0};
+        dr_yield_init(&p->yield, t);
+        dr_yield_shrink(&p->yield, p->items > 0 ? p->items : ITEMS_FIRST);
+        p->items = p->yield.items;
     }
     p->is_yielding = is_on;
 }
@@ -87,4 +87,5 @@ void dr_pace_note(struct dr_pace *p, const struct dr_tuning *t, uint64_t read, d
     ratio = ratio > FAR_TOO_QUICK ? 4.0 : ratio > 2.0 ? 2.0 : ratio < 0.25 ? 0.25 : ratio;
     double next = (double)now * ratio;
     p->items = clamp_items(next < 1.0 ? 1 : (uint64_t)next, t);
+    dr_yield_shrink(&p->yield, p->items);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The pings come at random times, so that they do not fall into step with the batches. */
+/* The pings come at random times, so that they do not fall into step with the batches.
+ * The probe reads no table and may outlive its step, so it has none of the step's guards. */
 #include "engine/worker/probe.h"
 
 #include <stdatomic.h>

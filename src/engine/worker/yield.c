@@ -81,6 +81,11 @@ static double allowed_of(const struct dr_tuning *t)
     return t->max_delay_ms > 0 ? (double)t->max_delay_ms : allowed_usual_ms;
 }
 
+static double first_burst_ms(const struct dr_yield *y)
+{
+    return fmax(y->allowed_ms, unfelt_ms);
+}
+
 /* The application may wait for a processor, the log, or a batch's locks. */
 static double measure_delay(const struct dr_yield *y, double commit_ms)
 {
@@ -93,21 +98,21 @@ static double measure_delay(const struct dr_yield *y, double commit_ms)
     /* A saturated server hardly answers slower with one more client, but serves the others less. */
     const double hidden_ms = queue_ms * y->window_busy_ms / y->window_ms / 2;
     const bool is_in_the_way = on->waiters * fmax(off->polls, 1) > 2 * off->waiters * on->polls;
-    return fmax(WAITS_PER_REQUEST * (fmax(added_ms, 0) + hidden_ms) + commit_ms -
-                    y->quick_commit_ms,
+    return fmax(WAITS_PER_REQUEST * (fmax(added_ms, 0) + hidden_ms) +
+                    fdim(commit_ms, y->quick_commit_ms),
                 is_in_the_way ? y->batch_ms : 0);
 }
 
 static void end_window(struct dr_yield *y, double burst_min_ms)
 {
-    const double first_ms = fmax(y->allowed_ms, unfelt_ms), commit_ms = mean_ms(y->commits, 50, 50);
+    const double commit_ms = mean_ms(y->commits, 50, 50);
     /* If commits stay slow with the shortest bursts, somebody else is the cause. */
-    if (y->windows == 0 || commit_ms < y->quick_commit_ms || y->burst_ms <= burst_min_ms) {
+    if (commit_ms > 0 && (commit_ms < y->quick_commit_ms || y->burst_ms <= burst_min_ms)) {
         y->quick_commit_ms = commit_ms;
     }
     y->is_blind = y->working.times.count < PINGS_MIN;
     if (y->is_blind) {
-        y->burst_ms = fmin(y->burst_ms, first_ms);
+        y->burst_ms = fmin(y->burst_ms, first_burst_ms(y));
     } else if (y->paused.times.count > 0) {
         const double reached_ms = fmax(2 * y->batch_ms, restless_burst_ms);
         y->delay_ms = measure_delay(y, commit_ms);
@@ -130,6 +135,13 @@ static void note_overhead(struct dr_yield *y, double share, double busy_ms)
                       clamp(y->busy_ms / SMOOTHING_MS / 2, fmax(2 / (double)y->batches, 0.04), 0.5);
 }
 
+/* If the work is spread over many statements, each of them may get a few rows. */
+static double fewest_items(const struct dr_tuning *t, const struct dr_batch_timing *b)
+{
+    const bool is_in_time = b->ms < (double)t->batch_target_ms + 2 * b->network_ms;
+    return b->spread > 0 && is_in_time ? (double)b->spread + b->network_ms : 0;
+}
+
 /* A short batch is mostly noise, so it moves the size little. */
 static void resize(struct dr_yield *y, const struct dr_tuning *t, const struct dr_batch_timing *b,
                    double busy_ms)
@@ -148,7 +160,7 @@ static void resize(struct dr_yield *y, const struct dr_tuning *t, const struct d
     y->size *=
         pow(clamp(ratio, weight < 1 ? 0.5 : 0.25, b->was_full && 2 * b->items >= y->items ? 2 : 1),
             weight);
-    y->size = clamp(fmax(y->size, 2), fmax((double)t->batch_items_min, (double)b->items_min),
+    y->size = clamp(fmax(y->size, 2), fmax((double)t->batch_items_min, fewest_items(t, b)),
                     (double)t->batch_items_max);
     /* MariaDB prepares each new LIMIT anew, so small changes wait. */
     if (fabs(y->size - (double)y->items) > (double)y->items / 4 ||
@@ -159,38 +171,44 @@ static void resize(struct dr_yield *y, const struct dr_tuning *t, const struct d
 
 /* Small ones come often at first, and after batches have shrunk much: their overhead may have
  * grown. */
-static uint64_t choose_items(struct dr_yield *y, uint64_t items_min)
+static uint64_t choose_items(struct dr_yield *y, double items_min)
 {
     const uint64_t n = y->batches;
     y->is_small =
         !y->is_small && n > COLD_BATCHES &&
         ((n & (n - 1)) == 0 || n % SMALL_EVERY == 0 || y->size < y->size_at_small * 2 / 3);
     y->size_at_small = y->is_small ? fmax(y->size, 0.95 * y->size_at_small) : y->size_at_small;
-    return y->is_small ? (uint64_t)fmax(ceil((double)y->items / 4), (double)items_min) : y->items;
+    return y->is_small ? (uint64_t)fmax(ceil((double)y->items / 4), items_min) : y->items;
 }
 
-uint64_t dr_yield_first_items(const struct dr_tuning *t)
+void dr_yield_init(struct dr_yield *y, const struct dr_tuning *t)
 {
-    return (uint64_t)fmin(allowed_of(t) * FIRST_ITEMS_PER_MS, FIRST_ITEMS_MAX);
+    const double size = fmin(allowed_of(t) * FIRST_ITEMS_PER_MS, FIRST_ITEMS_MAX);
+    *y = (struct dr_yield){.size = size, .items = (uint64_t)size, .quick_commit_ms = INFINITY};
+}
+
+void dr_yield_shrink(struct dr_yield *y, uint64_t items)
+{
+    y->items = items < y->items ? items : y->items;
+    y->size = (double)y->items;
 }
 
 struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t,
                                    const struct dr_batch_timing *batch)
 {
     if (fabs(y->allowed_ms - allowed_of(t)) > 0) { /* the first batch, or a new tuning */
-        const double first_ms = fmax(allowed_of(t), unfelt_ms);
-        y->burst_ms = allowed_of(t) > y->allowed_ms ? fmax(y->burst_ms, first_ms)
-                                                    : fmin(y->burst_ms, first_ms);
+        const bool is_raised = allowed_of(t) > y->allowed_ms;
         y->allowed_ms = allowed_of(t);
-        y->items = y->items > 0 ? y->items : dr_yield_first_items(t);
-        y->size = (double)y->items;
+        y->burst_ms = (is_raised ? fmax : fmin)(y->burst_ms, first_burst_ms(y));
     }
     const double busy_ms = fmax(batch->ms - batch->network_ms, 0.01);
+    if (batch->commit_us > 0) {
+        dr_times_add(&y->commits, batch->commit_us);
+    }
     if (batch->items > 0) {
         const double share = (double)batch->items / fmax((double)y->last_items, 1);
         y->last_items = batch->items;
         y->batches++;
-        dr_times_add(&y->commits, batch->commit_us);
         if (share <= (y->is_small ? 0.5 : 0.3)) { /* it comes late from a step that reads ahead */
             note_overhead(y, share, busy_ms);
         } else {
@@ -199,7 +217,7 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
     }
     /* The server rests during round trips too, but each of them wakes it. */
     struct dr_yield_step step = {
-        .items = choose_items(y, batch->items_min),
+        .items = choose_items(y, fewest_items(t, batch)),
         .rest_ms = clamp(felt_of(busy_ms) * rest_ratio(y) - batch->network_ms / 4, 0, REST_MS_MAX),
         .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
     y->window_busy_ms += busy_ms;

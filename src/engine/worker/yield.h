@@ -23,15 +23,14 @@ struct dr_pings {
 void dr_pings_add(struct dr_pings *p, int64_t us);
 
 struct dr_batch_timing {
-    uint64_t items;     /* that it has read */
-    uint64_t items_min; /* with fewer it would not reach all its tables; or 0 */
+    uint64_t items;  /* that it has read */
+    uint64_t spread; /* over so many statements, if it changes many tables; or 0 */
     bool was_full;
     double ms;
     double network_ms; /* of that, in round trips that a batch of any size needs */
-    int64_t commit_us;
+    int64_t commit_us; /* 0 if it has committed nothing */
 };
 
-/* Begins zeroed. */
 struct dr_yield {
     /* The caller adds to these. */
     struct dr_pings working, paused;
@@ -57,8 +56,10 @@ struct dr_yield_step {
     bool is_slowed;  /* a higher tolerance would be clearly faster */
 };
 
-/* The size of the first batch. */
-uint64_t dr_yield_first_items(const struct dr_tuning *t);
+/* Starts anew, and sets y->items to the size of the first batch. */
+void dr_yield_init(struct dr_yield *y, const struct dr_tuning *t);
+/* Goes on with at most so many items, since more have taken too long. */
+void dr_yield_shrink(struct dr_yield *y, uint64_t items);
 /* Call after each batch. */
 struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t,
                                    const struct dr_batch_timing *batch);
