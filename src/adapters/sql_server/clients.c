@@ -40,12 +40,13 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     const int64_t idle_ms = x.is_pg && v[1].text != NULL ? v[1].number : INT64_MAX;
     const int64_t least =
         ACTIVE_MIN + passed_ms * ACTIVE_PER_S / 1000 + (own - last->own) / OWN_SHARE;
+    const bool are_idle = idle_ms < 0 || (idle_ms >= RECENT_MS && idle_ms != INT64_MAX);
     const bool is_first = last->read_at == 0;
     const bool is_active =
         !is_first && (activity - last->activity >= least ||
                       (idle_ms >= 0 && idle_ms < passed_ms && idle_ms < RECENT_MS));
-    *last =
-        (struct sql_store_clients){now, activity, own, (last->were_active << 1 | is_active) & 15};
+    *last = (struct sql_store_clients){now, activity, own,
+                                       (last->were_active << 1 | is_active) & 15, are_idle};
     const bool is_certain = (last->were_active & (last->were_active - 1)) != 0;
     const bool is_likely = is_active || (is_first && idle_ms >= 0 && idle_ms < RECENT_MS);
     out->has_clients = is_certain || is_likely;

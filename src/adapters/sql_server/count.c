@@ -164,7 +164,7 @@ enum dr_code sql_store_count_selected(struct sql_store *s, const struct sql_stor
     dr_str_add(&q.text, "), ");
     struct sql_store_walk any_index = *w;
     any_index.index = NULL;
-    sql_store_add_count(&q, &any_index, x, false);
+    sql_store_add_count(s, &q, &any_index, x, false);
     DR_TRY(dr_sql_send(&q, take_counts, c));
     if (c->rows_total <= DR_SMALL_ITEMS_MAX) {
         return DR_OK;

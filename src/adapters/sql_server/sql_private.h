@@ -136,6 +136,7 @@ struct sql_store_clients {
     int64_t activity;     /* the server's counter, less what this process has added to it */
     int64_t own;          /* that share */
     unsigned were_active; /* a bit for each reading, the last one lowest */
+    bool are_idle;        /* the server has shown that no other session is at work */
 };
 
 struct sql_store {
@@ -282,8 +283,9 @@ void sql_store_add_from_key(struct dr_sql_script *q, const struct sql_store_tabl
 void sql_store_add_delete_order(struct dr_sql_script *q, const struct sql_store_table *t,
                                 uint64_t rows);
 /* "count(*) FROM ...", with the selection. `x` is an index that serves it, or NULL. */
-void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w,
-                         const struct sql_store_index *x, bool is_unreferenced);
+void sql_store_add_count(const struct sql_store *s, struct dr_sql_script *q,
+                         const struct sql_store_walk *w, const struct sql_store_index *x,
+                         bool is_unreferenced);
 enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out,
                              struct dr_err *err);
 enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct dr_budget *budget,

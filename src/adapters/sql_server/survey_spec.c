@@ -566,6 +566,10 @@ static enum dr_code warn_of_brake(struct sql_store *s, struct dr_warnings *warni
     return DR_OK;
 }
 
+/* The plan of a large job asks whether the server has clients. With a first reading before the
+ * count, it need not wait for a second one. */
+enum { WATCHED_ROWS_MIN = 20000 };
+
 static enum dr_code gather(struct sql_store *s, const char *text, struct facts *f,
                            struct dr_survey *survey, struct dr_err *err)
 {
@@ -585,6 +589,10 @@ static enum dr_code gather(struct sql_store *s, const char *text, struct facts *
     DR_TRY(sql_store_walk_plan(s, &r, a, &f->walk, err));
     DR_TRY(sql_store_describe(s, f->walk.table, spec.drops_table, a, c, f->warnings, err));
     survey->database = dr_arena_strdup(a, f->walk.table->schema);
+    if (f->walk.table->rows_estimate > WATCHED_ROWS_MIN && s->holds_back > 0 &&
+        s->clients.read_at == 0) {
+        DR_TRY(sql_store_read_clients(s, &(struct dr_health){0}, err));
+    }
     const enum dr_code rc = survey_walk(s, f, a, c, err);
     hint_at_quotes(rc, spec.written, err);
     DR_TRY(rc);

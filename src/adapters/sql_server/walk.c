@@ -358,13 +358,15 @@ enum { SERIAL_COUNT_ROWS_MAX = 10000000 };
 
 /* Without statistics PostgreSQL guesses that a third of the rows match, and would read them all. An
  * order with a limit that it cannot see through makes it follow the index. */
-void sql_store_add_count(struct dr_sql_script *q, const struct sql_store_walk *w,
-                         const struct sql_store_index *x, bool is_unreferenced)
+void sql_store_add_count(const struct sql_store *s, struct dr_sql_script *q,
+                         const struct sql_store_walk *w, const struct sql_store_index *x,
+                         bool is_unreferenced)
 {
     const struct sql_store_table *t = w->table;
     const bool is_blind = q->is_pg && x != NULL && !x->shown.is_partial && t->rows_estimate <= 0;
     /* A count that is quick anyway should not take several of the application's processors. */
-    const bool is_serial = q->is_pg && x != NULL && t->rows_estimate <= SERIAL_COUNT_ROWS_MAX;
+    const bool is_serial =
+        q->is_pg && !s->clients.are_idle && x != NULL && t->rows_estimate <= SERIAL_COUNT_ROWS_MAX;
     bool is_first = true;
     dr_str_add(&q->text, is_blind || is_serial ? "count(*) FROM (SELECT 1" : "count(*)");
     /* In the repeated hour MariaDB finds other rows with an index than without: count as the walk
@@ -398,7 +400,7 @@ enum dr_code sql_store_count(void *impl, const struct dr_range *r, uint64_t *out
     q.zone = w.spec.zone;
     dr_str_add(&q.text, "SELECT ");
     /* The parents of held rows are meant to stay. */
-    sql_store_add_count(&q, &w, w.is_by_key || w.is_listed ? NULL : w.index,
+    sql_store_add_count(s, &q, &w, w.is_by_key || w.is_listed ? NULL : w.index,
                         w.filter == NULL && w.spec.where == NULL && dr_legal_has_holds(s->holds) &&
                             !s->holds->is_inverted);
     *out = (uint64_t)dr_sql_send_number(&q);

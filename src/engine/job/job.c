@@ -35,7 +35,7 @@
 #include "sql/db/sqldb_spare.h"
 #include "store/sharded.h"
 
-enum { URL_BYTES = 512, HASH_BYTES = 17, READINGS_MAX = 3, UNSURE_MS_MAX = 100 };
+enum { URL_BYTES = 512, HASH_BYTES = 17, READINGS_MAX = 2, UNSURE_MS_MAX = 100 };
 
 /* A copy of the job, with the configuration's tuning as defaults. The parser reports wrong types
  * later. */
@@ -117,7 +117,8 @@ static enum dr_code run_phase(enum dr_code (*phase)(struct dr_prepared *p, struc
 static bool has_clients(void *store)
 {
     struct dr_health h = {.is_ok = store != NULL};
-    for (int i = 0; h.is_ok && i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX; i++) {
+    for (int i = 0; h.is_ok && !h.has_clients && i < READINGS_MAX && h.valid_ms < UNSURE_MS_MAX;
+         i++) {
         (void)dr_wait_ms(h.valid_ms, NULL, NULL);
         h.is_ok = dr_store_health(store, "main", &h, &(struct dr_err){0}) == DR_OK && h.is_ok;
     }
