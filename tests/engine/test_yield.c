@@ -192,12 +192,12 @@ static void stalls_of_others_do_not_starve_it(void **state)
     }
 }
 
-static void an_overloaded_server_gets_a_fifth_of_the_time_or_less_on_demand(void **state)
+static void an_overloaded_server_gets_a_third_of_the_time_or_less_on_demand(void **state)
 {
     const struct server overloaded = {0.2, 6, 10, 0.02, .queue_ms = 2, .noise = 0.5};
     for (unsigned short seed = 0; seed < SEEDS; seed++) {
         struct run r = settle(overloaded, 0, seed);
-        assert_between(r.share, 0.17, 0.23);
+        assert_between(r.share, 0.27, 0.34);
         assert_true(r.items_s > 2500 && r.step.is_slowed);
         r = settle(overloaded, 1, seed);
         assert_between(r.share, 0.05, 0.1);
@@ -211,7 +211,7 @@ static void it_backs_off_within_seconds_and_comes_back(void **state)
         r.server.crowding = 0.2;
         work(&r, 6000);
         work(&r, 2000);
-        assert_true(r.share < 0.4 && r.busy_ms < 4);
+        assert_true(r.share < 0.45 && r.busy_ms < 4);
         r.server = large;
         work(&r, 30000);
         work(&r, SLICE_MS);
@@ -228,7 +228,7 @@ static void a_new_tolerance_applies_at_once(void **state)
         assert_true(r.share > 0.7);
         r.tuning.max_delay_ms = 0;
         work(&r, 2000);
-        assert_true(r.share < 0.4);
+        assert_true(r.share < 0.45);
     }
 }
 
@@ -314,7 +314,7 @@ int main(void)
         cmocka_unit_test(a_large_server_runs_at_nearly_full_speed),
         cmocka_unit_test(distance_does_not_shrink_the_batches),
         cmocka_unit_test(stalls_of_others_do_not_starve_it),
-        cmocka_unit_test(an_overloaded_server_gets_a_fifth_of_the_time_or_less_on_demand),
+        cmocka_unit_test(an_overloaded_server_gets_a_third_of_the_time_or_less_on_demand),
         cmocka_unit_test(it_backs_off_within_seconds_and_comes_back),
         cmocka_unit_test(a_new_tolerance_applies_at_once),
         cmocka_unit_test(slow_commits_and_waits_for_locks_count_as_delay),

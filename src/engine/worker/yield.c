@@ -23,17 +23,16 @@ enum {
     GUESSED_OVERHEAD_MS_MAX = 30,
     REST_MS_MAX = 10000
 };
-/* A request waits at each of its statements and at its commit, a ping only once. Fitted to the p99
- * of pgbench and sysbench in bench_application.py. */
-enum { WAITS_PER_REQUEST = 10 };
 
 static const double allowed_usual_ms = 1;
 static const double unfelt_ms = 1.2;     /* of each batch: the scheduler hides that much */
 static const double even_burst_ms = 2.4; /* its rests are as long as its batches */
 static const double restless_burst_ms = 20;
-/* Only a tolerance that somebody has asked for is worth shorter bursts than unfelt_ms. */
+static const double useless_rest = 0.05; /* as a share of the batch */
+/* Only a tolerance that somebody has asked for is worth the shortest bursts. */
+static const double usual_burst_min_ms = 1.55;
 static const double strict_burst_min_ms = 0.6;
-static const double gain = 0.15;
+static const double gain = 0.15; /* it is higher in the first windows */
 
 static double clamp(double x, double least, double most)
 {
@@ -68,7 +67,7 @@ static double mean_ms(struct dr_times t, size_t from, size_t upto)
 
 static double rest_ratio(const struct dr_yield *y)
 {
-    return fmax(pow(even_burst_ms / y->burst_ms, 2), y->is_blind ? 1 : 0);
+    return fmax(pow(even_burst_ms / y->burst_ms, 2) - useless_rest, y->is_blind ? 1 : 0);
 }
 
 static double felt_of(double ms)
@@ -81,30 +80,39 @@ static double allowed_of(const struct dr_tuning *t)
     return t->max_delay_ms > 0 ? (double)t->max_delay_ms : allowed_usual_ms;
 }
 
-static double first_burst_ms(const struct dr_yield *y)
+static double first_burst_ms(const struct dr_tuning *t)
 {
-    return fmax(y->allowed_ms, unfelt_ms);
+    return t->max_delay_ms > 0 ? (double)t->max_delay_ms : usual_burst_min_ms;
 }
 
-/* The application may wait for a processor, the log, or a batch's locks. */
+/* A request waits at each of its statements and at its commit, a ping only once. But not all of its
+ * waits are long ones. Fitted to the p99 of pgbench and sysbench in bench_application.py. */
+static double request_delay_ms(double ping_delay_ms)
+{
+    return fmin(10 * ping_delay_ms, 1 + 7 * ping_delay_ms);
+}
+
+/* The application may wait for a processor, the log, or a batch's locks. Until the first pause, all
+ * slow pings count as drover's fault. */
 static double measure_delay(const struct dr_yield *y, double commit_ms)
 {
     const struct dr_pings *on = &y->working, *off = &y->paused;
-    const double usual_ms = mean_ms(off->times, 50, 50);
-    const double queue_ms = mean_ms(off->times, 90, 98) - usual_ms;
+    const double usual_ms = mean_ms((off->times.count > 0 ? off : on)->times, 50, 50);
+    const double queue_ms = fdim(mean_ms(off->times, 90, 98), usual_ms);
     /* An idle processor wakes slowly, so the usual ping can be quicker during the work. */
     const double added_ms =
         mean_ms(on->times, 90, 98) - fmin(usual_ms, mean_ms(on->times, 50, 50)) - queue_ms;
     /* A saturated server hardly answers slower with one more client, but serves the others less. */
     const double hidden_ms = queue_ms * y->window_busy_ms / y->window_ms / 2;
     const bool is_in_the_way = on->waiters * fmax(off->polls, 1) > 2 * off->waiters * on->polls;
-    return fmax(WAITS_PER_REQUEST * (fmax(added_ms, 0) + hidden_ms) +
+    return fmax(request_delay_ms(fmax(added_ms, 0) + hidden_ms) +
                     fdim(commit_ms, y->quick_commit_ms),
                 is_in_the_way ? y->batch_ms : 0);
 }
 
-static void end_window(struct dr_yield *y, double burst_min_ms)
+static void end_window(struct dr_yield *y, const struct dr_tuning *t)
 {
+    const double burst_min_ms = t->max_delay_ms > 0 ? strict_burst_min_ms : usual_burst_min_ms;
     const double commit_ms = mean_ms(y->commits, 50, 50);
     /* If commits stay slow with the shortest bursts, somebody else is the cause. */
     if (commit_ms > 0 && (commit_ms < y->quick_commit_ms || y->burst_ms <= burst_min_ms)) {
@@ -112,11 +120,12 @@ static void end_window(struct dr_yield *y, double burst_min_ms)
     }
     y->is_blind = y->working.times.count < PINGS_MIN;
     if (y->is_blind) {
-        y->burst_ms = fmin(y->burst_ms, first_burst_ms(y));
-    } else if (y->paused.times.count > 0) {
+        y->burst_ms = fmin(y->burst_ms, first_burst_ms(t));
+    } else {
         const double reached_ms = fmax(2 * y->batch_ms, restless_burst_ms);
         y->delay_ms = measure_delay(y, commit_ms);
-        y->burst_ms *= exp(gain * fmax(1 - y->delay_ms / y->allowed_ms, -4));
+        y->burst_ms *= exp(fmax(gain, 1 / (double)(y->windows + 2)) *
+                           fmax(1 - y->delay_ms / y->allowed_ms, -4));
         y->burst_ms = clamp(y->burst_ms, burst_min_ms, reached_ms);
     }
     y->working = (struct dr_pings){0};
@@ -132,7 +141,7 @@ static void note_overhead(struct dr_yield *y, double share, double busy_ms)
 {
     const double seen_ms = clamp((busy_ms - share * y->busy_ms) / (1 - share), 0, 3 * y->busy_ms);
     y->overhead_ms += (seen_ms - y->overhead_ms) *
-                      clamp(y->busy_ms / SMOOTHING_MS / 2, fmax(2 / (double)y->batches, 0.04), 0.5);
+                      clamp(y->busy_ms / SMOOTHING_MS / 4, fmax(2 / (double)y->batches, 0.03), 0.5);
 }
 
 /* If the work is spread over many statements, each of them may get a few rows. */
@@ -199,7 +208,7 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
     if (fabs(y->allowed_ms - allowed_of(t)) > 0) { /* the first batch, or a new tuning */
         const bool is_raised = allowed_of(t) > y->allowed_ms;
         y->allowed_ms = allowed_of(t);
-        y->burst_ms = (is_raised ? fmax : fmin)(y->burst_ms, first_burst_ms(y));
+        y->burst_ms = (is_raised ? fmax : fmin)(y->burst_ms, first_burst_ms(t));
     }
     const double busy_ms = fmax(batch->ms - batch->network_ms, 0.01);
     if (batch->commit_us > 0) {
@@ -215,17 +224,15 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
             resize(y, t, batch, busy_ms);
         }
     }
-    /* The server rests during round trips too, but each of them wakes it. */
-    struct dr_yield_step step = {
-        .items = choose_items(y, fewest_items(t, batch)),
-        .rest_ms = clamp(felt_of(busy_ms) * rest_ratio(y) - batch->network_ms / 4, 0, REST_MS_MAX),
-        .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
+    struct dr_yield_step step = {.items = choose_items(y, fewest_items(t, batch)),
+                                 .rest_ms = fmin(felt_of(busy_ms) * rest_ratio(y), REST_MS_MAX),
+                                 .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
     y->window_busy_ms += busy_ms;
     y->window_ms += batch->ms + step.rest_ms;
     if (y->working.times.count >= WINDOW_PINGS || y->window_ms >= WINDOW_MS_MAX) {
-        end_window(y, t->max_delay_ms > 0 ? strict_burst_min_ms : unfelt_ms);
-        step.must_pause =
-            !y->is_blind && (y->paused.times.count == 0 || y->windows % PAUSE_EVERY == 0);
+        end_window(y, t);
+        const bool needs_baseline = y->paused.times.count == 0 && y->delay_ms > 2 * y->allowed_ms;
+        step.must_pause = !y->is_blind && (needs_baseline || y->windows % PAUSE_EVERY == 0);
     }
     return step;
 }
