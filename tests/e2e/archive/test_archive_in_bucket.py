@@ -91,6 +91,18 @@ def family(db):
     return table, lambda: (db.rows(table), db.rows(f"{table}c"))
 
 
+@case("postgres")
+def a_yielding_purge_resumes_and_is_undone(db):
+    """Its batches change their size while later ones are on their way to the bucket."""
+    table, whole = begin(db)
+    db.drover(*db.job(table, "id <= 500"), "--max-delay", "5ms", "--batch-max", "24", fault="erase.after@10=kill",
+              code=KILLED)
+    db.drover("run", "1", "--yes")
+    assert (len(db.rows(table)), db.items()["done"]) == (100, 500)
+    roll_back_elsewhere(db)
+    assert db.rows(table) == whole
+
+
 @case("sqlite")
 def a_new_machine_needs_only_the_bucket_and_the_key(db):
     table, whole = begin(db, values="n, 'secret' || n")

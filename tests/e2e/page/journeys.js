@@ -182,8 +182,10 @@ const journeys = {
     await enter(/^Rate/, 'fast');
     await see('body.rate', 'dialog');
     await checkLayout('tune');
+    await page.getByLabel(/^Max delay/).fill('200ms');
     await enter(/^Rate/, '1M');
     await stateIs('Done');
+    assert.equal((await daemon.json('/operations/1/plan')).tuning.max_delay_ms, 200);
     await until(() => page.locator('.map svg').evaluateAll(rows => rows.every(row => /^Done: \d+$/.test(row.ariaLabel))));
     assert.equal((await notified(1, 'ended', 'done')).operation.items.done, ROWS);
   },
@@ -222,6 +224,10 @@ const journeys = {
     await stateIs('Paused');
     assert.equal(await page.getByRole('button', {name: /Resume|Tune|Stop|Roll back/}).count(), 0);
     await signInAs('admin');
+    await press('Tune');
+    await page.getByLabel(/^Throttle query/).fill('SELECT 0\nLIMIT 1');
+    await press('Apply', 'dialog');
+    await until(async () => (await daemon.json(`/operations/${id}/plan`)).tuning.throttle_query === 'SELECT 0\nLIMIT 1');
     await press('Stop');
     await press('Stop', 'dialog');
     await stateIs('Stopped');

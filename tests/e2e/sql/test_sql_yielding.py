@@ -65,6 +65,31 @@ def the_plan_expects_the_pace(site):
         assert "yielding" not in times("--rate", "100")
 
 
+@case("postgres", long=("postgres", "mariadb"))
+def plans_of_files_and_families_expect_it_too(site):
+    site.fill("t", "id int PRIMARY KEY", "n", rows=30000)
+    site.fill("child", "id int PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id)", "n", rows=30000)
+    script = pathlib.Path(f"{site.data}.sql")
+    script.write_text("DELETE FROM child WHERE id > 10; DELETE FROM child WHERE id = 1;")
+    jobs = ("sql", "run", "--file", script, "--url", site.url), (*site.job("t", "id > 1"), "--with-children")
+    assert not any("yielding" in site.drover(*job, "--dry-run") for job in jobs)
+    with application(site):
+        for job in jobs:
+            until(lambda: "yielding" in site.drover(*job, "--dry-run"), what=job[1])
+
+
+@case("postgres")
+def a_sharded_table_yields(site):
+    site.drover("table", "create", "t", "--columns", "id int PRIMARY KEY", "--shards", "1", "--rf", "1", "--node",
+                site.url, "--yes")
+    site.sql("INSERT INTO t_s0 SELECT generate_series(1, 21000);")
+    job = "sql", "purge", "--table", "t", "--where", "id > 1", "--batch-max", "100"
+    with application(site):
+        until(lambda: "yielding" in site.drover(*job, "--dry-run"))
+        assert any(rest > 0 for _, rest, _ in batches_of(site.drover("--log-level", "debug", *job, "--yes")))
+    same(site.rows("t_s0"), ["1"])
+
+
 @case("postgres")
 def a_run_and_its_parent_say_that_they_yield(site):
     def status(number):
