@@ -230,10 +230,11 @@ GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION;
 SQL
 }
 
+# initdb writes its time zone into the folder, which may become the template of other tests.
 make_postgres() { # dir
     echo "$password" >"$1/pwfile"
     chmod 644 "$1/pwfile"
-    "${as_user[@]}" "$(pg_program initdb)" -D "$1/data" -U postgres -A scram-sha-256 \
+    TZ=UTC "${as_user[@]}" "$(pg_program initdb)" -D "$1/data" -U postgres -A scram-sha-256 \
         --pwfile="$1/pwfile" -E UTF8 --locale=C.UTF-8 --no-sync >"$1/log" 2>&1 \
         || { tail -20 "$1/log" >&2; die "initdb failed"; }
 }
