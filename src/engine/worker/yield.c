@@ -124,8 +124,8 @@ static void end_window(struct dr_yield *y, const struct dr_tuning *t)
     } else {
         const double reached_ms = fmax(2 * y->batch_ms, restless_burst_ms);
         y->delay_ms = measure_delay(y, commit_ms);
-        y->burst_ms *= exp(fmax(gain, 1 / (double)(y->windows + 2)) *
-                           fmax(1 - y->delay_ms / y->allowed_ms, -4));
+        const double headroom = 1 - y->delay_ms / y->allowed_ms;
+        y->burst_ms *= fmax(exp(fmax(gain, 1 / (double)(y->windows + 2)) * headroom), 0.5);
         y->burst_ms = clamp(y->burst_ms, burst_min_ms, reached_ms);
     }
     y->working = (struct dr_pings){0};
