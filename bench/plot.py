@@ -2,12 +2,12 @@
 """Draws named points as SVG, in panels side by side. drover's points are blue."""
 from typing import Iterator
 
-WIDTH, HEIGHT, MARGIN, TICKS = 460, 360, 45, 6
+WIDTH, HEIGHT, MARGIN, TICKS, LINE = 460, 450, 45, 6, 12
 Points = dict[str, tuple[float, float]]
 
 
 def choose_step(most: float) -> int:
-    return int(next(n * 10 ** e for e in range(9) for n in (1, 2, 3, 4, 5) if n * 10 ** e * TICKS >= most))
+    return int(next(n * 10 ** e for e in range(9) for n in range(1, 10) if n * 10 ** e * TICKS >= most))
 
 
 def draw_panel(title: str, points: Points, x_name: str) -> Iterator[str]:
@@ -19,10 +19,15 @@ def draw_panel(title: str, points: Points, x_name: str) -> Iterator[str]:
         yield (f'<path d="M{MARGIN} {bottom - i * dy}h{TICKS * dx}M{MARGIN + i * dx} {bottom}v-{TICKS * dy}"'
                f' stroke="#ddd"/><text x="{MARGIN + i * dx}" y="{bottom + 16}" text-anchor="middle">{i * x_step}</text>'
                f'<text x="{MARGIN - 6}" y="{bottom - i * dy + 4}" text-anchor="end">{i * y_step}</text>')
-    for name, (x, y) in points.items():
-        yield (f'<g transform="translate({MARGIN + x / x_step * dx:.0f} {bottom - y / y_step * dy:.0f})"'
-               f' fill="{"#05b" if name.startswith("drover") else "#666"}">'
-               f'<circle r="4"/><text x="7" y="4">{name}</text></g>')
+    placed = [(round(bottom - y / y_step * dy), round(MARGIN + x / x_step * dx), name)
+              for name, (x, y) in points.items()]
+    label_y = HEIGHT
+    for y, x, name in sorted(placed, reverse=True):  # from below, so that each label can move above the last
+        label_y = min(y, label_y - LINE)
+        label_x = LINE + max(other_x for other_y, other_x, _ in placed if label_y - LINE < other_y < y + LINE)
+        yield (f'<g fill="{"#05b" if name.startswith("drover") else "#666"}">'
+               f'<path d="M{x} {y}L{label_x} {label_y}" stroke="#aaa"/><circle cx="{x}" cy="{y}" r="4"/>'
+               f'<text x="{label_x + 2}" y="{label_y + 4}">{name}</text></g>')
 
 
 def scatter(panels: dict[str, Points], x_name: str, y_name: str) -> str:
