@@ -176,7 +176,8 @@ static void distance_does_not_shrink_the_batches(void **state)
         far.trip_ms = 30;
         assert_true(settle(far, 0, seed).yield.items > 800);
         far.trips = 60; /* a family */
-        assert_true(settle(far, 0, seed).yield.items > 5000);
+        const struct run r = settle(far, 0, seed);
+        assert_true(r.yield.items > 5000 && r.step.rest_ms < 1);
     }
 }
 

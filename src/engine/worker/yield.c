@@ -18,6 +18,7 @@ enum {
     FIRST_ITEMS_PER_MS = 200,
     FIRST_ITEMS_MAX = 500,
     NETWORK_NOISE = 32,
+    NEAR_NETWORK_MS = 15,
     COLD_BATCHES = 2,
     SMOOTHING_MS = 200,
     GUESSED_OVERHEAD_MS_MAX = 30,
@@ -148,7 +149,7 @@ static void note_overhead(struct dr_yield *y, double share, double busy_ms)
 static double fewest_items(const struct dr_tuning *t, const struct dr_batch_timing *b)
 {
     const bool is_in_time = b->ms < (double)t->batch_target_ms + 2 * b->network_ms;
-    return b->spread > 0 && is_in_time ? (double)b->spread + b->network_ms : 0;
+    return b->spread > 0 && is_in_time ? (double)b->spread + 2 * b->network_ms : 0;
 }
 
 /* A short batch is mostly noise, so it moves the size little. */
@@ -224,9 +225,13 @@ struct dr_yield_step dr_yield_next(struct dr_yield *y, const struct dr_tuning *t
             resize(y, t, batch, busy_ms);
         }
     }
-    struct dr_yield_step step = {.items = choose_items(y, fewest_items(t, batch)),
-                                 .rest_ms = fmin(felt_of(busy_ms) * rest_ratio(y), REST_MS_MAX),
-                                 .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
+    /* The server also rests during round trips, unless they are so short that they keep it awake.
+     */
+    const double rested_ms = fdim(batch->network_ms, NEAR_NETWORK_MS);
+    struct dr_yield_step step = {
+        .items = choose_items(y, fewest_items(t, batch)),
+        .rest_ms = clamp(felt_of(busy_ms) * rest_ratio(y) - rested_ms, 0, REST_MS_MAX),
+        .is_slowed = y->burst_ms < restless_burst_ms / 2 || y->is_blind};
     y->window_busy_ms += busy_ms;
     y->window_ms += batch->ms + step.rest_ms;
     if (y->working.times.count >= WINDOW_PINGS || y->window_ms >= WINDOW_MS_MAX) {
