@@ -334,7 +334,7 @@ static enum dr_code survey_and_plan(const struct dr_job_rules *rules,
     DR_TRY(run_phase(check_promise, p, err));
     const bool may_ask =
         !p->request->is_preview &&
-        (is_on_sql_server(p->request) || dr_starts_with(p->request->kind->name, "sql."));
+        (is_on_sql_server(p->request) || dr_is_same_text(p->request->store_url, DR_SHARDED_URL));
     dr_plan_tell_yielding(p->plan, has_clients, may_ask ? p->session.store : NULL);
     return check_commands(p, err);
 }
