@@ -8,17 +8,13 @@
 #include "store/handle.h"
 #include "store/mask.h"
 #include "store/partition.h"
+#include "store/relational.h"
 
 enum { SURVEY_BLOCK_BYTES = 64 * 1024, COMMAND_BLOCK_BYTES = 4 * 1024 };
 
 uint32_t dr_store_can(const struct dr_store *s)
 {
     return s->ops->can;
-}
-
-const char *dr_store_url(const struct dr_store *s)
-{
-    return s->shown_url;
 }
 
 static enum dr_code need(const struct dr_store *s, uint32_t can, const char *what,

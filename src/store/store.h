@@ -66,7 +66,6 @@ struct dr_chunk {
     bool is_rows_known;         /* a failing count is a warning: the chunk is still worked on */
 };
 
-struct dr_sql_obstacle;
 struct dr_warnings; /* data/warning.h */
 
 /* How much of a set of items meets a condition. A survey that cannot count looks for one item that
@@ -102,18 +101,13 @@ struct dr_collection {
     const struct dr_index *index;
     uint64_t chunk_count; /* unsharded: one chunk without bounds on the primary node */
     const struct dr_chunk *chunk;
-    bool is_view;             /* never erasable */
-    bool is_system;           /* never erasable */
-    bool has_triggers;        /* erasing would run code that touches other rows */
-    bool keeps_parents;       /* the walk leaves out every row that a foreign key refers to */
-    uint64_t rows_referenced; /* of those that a filter selects */
-    struct dr_sql_obstacle *obstacles; /* sql/table/guard.h */
-    bool has_reference;                /* other collections refer to it: erase them first */
-    const char *schema, *table;        /* how commands name it; table is NULL if they cannot */
-    const char *shard_of;              /* the sharded table of which it is a piece, or NULL */
-    const char *create_text;           /* encoded commands that create it again, or NULL */
-    const char *drop_text;             /* encoded command that drops it when empty, or NULL */
-    struct dr_warnings *warnings;      /* may be NULL */
+    bool is_view;                 /* never erasable */
+    bool is_system;               /* never erasable */
+    bool has_reference;           /* other collections refer to it: erase them first */
+    const char *schema, *table;   /* how commands name it; table is NULL if they cannot */
+    const char *create_text;      /* encoded commands that create it again, or NULL */
+    const char *drop_text;        /* encoded command that drops it when empty, or NULL */
+    struct dr_warnings *warnings; /* may be NULL */
     /* The survey's filter with its values fitted to this collection (filter_fit.h). The counts are
      * those of this filter, and so the steps must use it. NULL: as it was given. */
     const struct dr_filter *filter;
@@ -121,13 +115,20 @@ struct dr_collection {
     const char *missing_field; /* the first field of the filter that it lacks, or NULL */
     const char *filter_error;  /* why the filter cannot match this collection, or NULL */
     const char *refusal;       /* why its rows cannot be erased and what to do about it, or NULL */
-    const char *drop_refusal;  /* the same for dropping it; foreign keys are not considered */
     bool is_counted;           /* rows_matched is an exact count */
     bool is_total_estimated;   /* but rows_total still tells whether all rows are selected */
-    const char *serving_index; /* one with is_partial that still finds the filter's rows, or NULL */
     enum dr_extent selected;   /* of all rows, held ones included */
+
+    /* Only SQL stores fill in the rest. */
+    struct dr_sql_obstacle *obstacles; /* sql/table/guard.h */
+    const char *shard_of;              /* the sharded table of which it is a piece, or NULL */
+    const char *drop_refusal;  /* why it cannot be dropped; foreign keys are not considered */
+    const char *serving_index; /* one with is_partial that still finds the filter's rows, or NULL */
+    uint64_t rows_referenced;  /* of those that a filter selects */
     enum dr_extent referenced; /* of the selected rows */
     enum dr_sight sight;
+    bool has_triggers;  /* erasing would run code that touches other rows */
+    bool keeps_parents; /* the walk leaves out every row that a foreign key refers to */
 };
 
 /* Never DR_EXTENT_COUNTED. */
@@ -171,6 +172,14 @@ struct dr_range {
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
     bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
+    /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their
+     * values, and a restore takes the masks off. To a probe, a masked item is absent. */
+    const char *mask;
+    const struct dr_mask_keys *mask_keys; /* set by the step */
+    const struct dr_parts *parts;         /* store/parts.h; NULL: values must fit into a batch */
+    const struct dr_restore *restore;     /* for dr_store_restore; NULL: write, without options */
+
+    /* Only SQL stores read the rest. */
     /* Its items go to a history table (sql/dest/dest.h). A probe then waits for open transactions
      * that have deleted them, since their commit may still be on its way. */
     bool is_moved;
@@ -179,25 +188,8 @@ struct dr_range {
     /* JSON text in the adapter's own words: the one partition that is erased, as a whole
      * (store/partition.h); or NULL. */
     const char *partition;
-    /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their
-     * values, and a restore takes the masks off. To a probe, a masked item is absent. */
-    const char *mask;
-    const struct dr_mask_keys *mask_keys; /* set by the step */
-    /* Set by the store during an update: the batch, whose keys it replaces with the changed rows.
-     */
-    struct dr_batch *updated;
-    /* Optional. An SQL store's erase calls it before a commit that may leave items, with has_stayed
-     * as it will be then. After a failure it rolls back. */
-    enum dr_code (*before_partial_commit)(void *arg, struct dr_err *err);
-    /* Optional. An SQL store then erases the whole batch in one quick transaction, which it commits
-     * if this returns true. Otherwise, or if it has no such way, all items count as changed. */
-    bool (*may_commit)(void *arg);
-    /* Optional. An SQL store's erase calls it before each commit, with has_stayed false for what is
-     * gone then. After a failure it rolls back. */
-    enum dr_code (*before_commit)(void *arg, struct dr_err *err);
-    void *arg;
-    const struct dr_parts *parts;     /* store/parts.h; NULL: values must fit into a batch */
-    const struct dr_restore *restore; /* for dr_store_restore; NULL: write, without options */
+    struct dr_batch *updated; /* set by an update, which replaces its keys with the changed rows */
+    const struct dr_commit_hooks *hooks; /* store/relational.h; may be NULL */
 };
 
 /* A batch ends at whichever limit is met first; one item is always allowed. */
@@ -315,16 +307,6 @@ struct dr_undo_check {
     char misfit[400]; /* out: why an item did not come back, if the range allows that; or "" */
 };
 
-/* The question and the answers of dr_store_measure. */
-struct dr_table_size {
-    const char *schema, *table;
-    bool asks_analyze;
-    uint64_t bytes, rows; /* out: with its indexes; both are estimates, and 0 if unknown */
-    bool is_sample;       /* out: they are those of some rows, not of the table */
-    bool may_analyze;     /* out, if asked: DR_DO_ANALYZE would work */
-    const char *remedy;   /* out: static; what returns free space to the disk. NULL: not measured */
-};
-
 /* Reading and erasing a batch in one transaction; see dr_store_take. */
 struct dr_take {
     const struct dr_budget *budget;
@@ -353,9 +335,7 @@ struct dr_health {
     const char *ping_url;  /* of the server at work, or NULL; valid until the next call */
 };
 
-struct dr_shard_ops;     /* shards/shard.h */
-struct dr_partition_ops; /* store/partition.h */
-struct dr_legal_ops;     /* store/legal_hold.h */
+struct dr_table_size; /* store/relational.h */
 
 struct dr_store; /* opaque handle */
 
@@ -375,33 +355,33 @@ struct dr_store_ops {
                          const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);
     enum dr_code (*erase)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
-    enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
-                         struct dr_err *err);                                    /* optional */
-    enum dr_code (*ping)(void *impl, uint64_t *waiters_out, struct dr_err *err); /* optional */
-    enum dr_code (*gauge)(void *impl, const char *collection, const char *query, double *out,
-                          struct dr_err *err);               /* optional */
-    enum dr_code (*confirm)(void *impl, struct dr_err *err); /* optional */
-    void (*rest)(void *impl);                                /* optional */
     enum dr_code (*probe)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                           struct dr_tally *tally, struct dr_err *err);
     enum dr_code (*restore)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
                             struct dr_tally *tally, struct dr_err *err);
+
+    /* The rest is optional. */
+    enum dr_code (*take)(void *impl, const struct dr_range *range, struct dr_take *take,
+                         struct dr_err *err);
+    enum dr_code (*ping)(void *impl, uint64_t *waiters_out, struct dr_err *err);
+    enum dr_code (*gauge)(void *impl, const char *collection, const char *query, double *out,
+                          struct dr_err *err);
+    enum dr_code (*confirm)(void *impl, struct dr_err *err);
+    void (*rest)(void *impl);
     enum dr_code (*attached)(void *impl, const struct dr_range *range, const struct dr_batch *batch,
-                             bool only_orphans, struct dr_range *out,
-                             struct dr_err *err); /* optional */
+                             bool only_orphans, struct dr_range *out, struct dr_err *err);
     enum dr_code (*identify)(void *impl, const char *node, struct dr_store_identity *out,
-                             struct dr_err *err); /* optional */
+                             struct dr_err *err);
     enum dr_code (*check_undo)(void *impl, const struct dr_range *range,
-                               struct dr_undo_check *check, struct dr_err *err); /* optional */
-    enum dr_code (*measure)(void *impl, struct dr_table_size *size,
-                            struct dr_err *err); /* optional */
+                               struct dr_undo_check *check, struct dr_err *err);
+    enum dr_code (*measure)(void *impl, struct dr_table_size *size, struct dr_err *err);
     /* Runs the decoded commands of a step, in order. */
     enum dr_code (*run)(void *impl, const char *node, const struct dr_store_command *first,
                         struct dr_err *err);
-    /* Instead of `run` for the commands that undo a step. Optional. */
+    /* Instead of `run` for the commands that undo a step. */
     enum dr_code (*recreate)(void *impl, const struct dr_store_command *first,
                              const struct dr_recreate *how, struct dr_err *err);
-    /* Whether `run` would accept this command; see dr_store_check. Optional. */
+    /* Whether `run` would accept this command; see dr_store_check. */
     enum dr_code (*can_run)(void *impl, const char *node, const struct dr_store_command *c,
                             bool is_now, struct dr_err *err);
     enum dr_legacy_form legacy;
@@ -416,11 +396,11 @@ struct dr_store_ops {
      * tell beforehand. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
-    /* Appends to `tables` as sql/table/outline.h describes. Optional. */
+    /* Appends to `tables` as sql/table/outline.h describes. */
     enum dr_code (*outline)(void *impl, const char *database, json_t *tables, struct dr_err *err);
     const struct dr_shard_ops *shard;         /* shards/shard.h; NULL: this store holds no shards */
-    const struct dr_partition_ops *partition; /* optional */
-    const struct dr_legal_ops *legal;         /* NULL: it refuses to work under a legal hold */
+    const struct dr_partition_ops *partition; /* store/partition.h */
+    const struct dr_legal_ops *legal;         /* store/legal_hold.h; NULL: no work under a hold */
 };
 
 /* Find the adapter by the URL's scheme and open it. DR_INPUT for a bad URL, an unknown scheme or an
@@ -428,7 +408,6 @@ struct dr_store_ops {
 DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struct dr_err *err);
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);
-const char *dr_store_url(const struct dr_store *s); /* without secrets */
 
 struct dr_adapter {
     const char *scheme;
@@ -529,8 +508,6 @@ DR_MUST enum dr_code dr_store_identify(struct dr_store *s, const char *node,
  * items were left, because a scan with values leaves out those that could not come back. */
 DR_MUST enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *range,
                                          struct dr_undo_check *check, struct dr_err *err);
-DR_MUST enum dr_code dr_store_measure(struct dr_store *s, struct dr_table_size *size,
-                                      struct dr_err *err);
 /* Decodes a step's commands and runs them on a node. What is already so counts as done. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Erases, probes and restores a batch on every copy of its shards. */
+#include <assert.h>
 #include <string.h>
 
 #include "adapters/sharded/sharded_private.h"
 #include "base/fault.h"
 #include "sql/rows/rows.h"
+#include "store/relational.h"
 
 enum { KEYS_PER_STATEMENT = 200, NAME_BYTES = 512 };
 
@@ -119,7 +121,7 @@ static enum dr_code erase_copies(void *arg, struct dr_err *err)
 static enum dr_code tell_stayers(void *arg, struct dr_err *err)
 {
     const struct dr_range *range = ((const struct erasure *)arg)->range;
-    return range->before_partial_commit(range->arg, err);
+    return range->hooks->before_partial_commit(range->hooks->arg, err);
 }
 
 static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
@@ -136,9 +138,12 @@ static enum dr_code erase(struct sharded_store *s, const struct dr_range *range,
     DR_TRY(sharded_open(s, e.shard, 0, range, &first, err));
     struct dr_batch own = *batch;
     own.read_mark = 0; /* it may be that of a copy which has been replaced since */
-    first.range.before_commit = erase_copies;
-    first.range.before_partial_commit = range->before_partial_commit == NULL ? NULL : tell_stayers;
-    first.range.arg = &e;
+    assert(dr_range_hooks(range).may_commit == NULL); /* a sharded table has no "dest" */
+    const bool reports = dr_range_hooks(range).before_partial_commit != NULL;
+    first.range.hooks =
+        &(struct dr_commit_hooks){.before_partial_commit = reports ? tell_stayers : NULL,
+                                  .before_commit = erase_copies,
+                                  .arg = &e};
     return dr_store_erase(first.node->store, &first.range, &own, tally, err);
 }
 

@@ -15,6 +15,7 @@
 #include "adapters/sql_server/sql_private.h"
 #include "base/backoff.h"
 #include "base/fault.h"
+#include "store/relational.h"
 
 enum { LOCK_TRIES_MAX = 5, LOCK_WAIT_MS = 20, RETRY_ROWS_FIRST = 256, UNLOCKED_RETRY_MS = 2000 };
 enum { SPAN_KEYS_PER_ROW = 8 }; /* passing over so many rows costs more than looking one up */
@@ -364,16 +365,16 @@ static enum dr_code change_picked(void *arg, struct dr_err *err)
     DR_TRY(dr_fault_pass("store.sql.erase.looked", err));
     DR_TRY(sql_store_change_same(c, c->pick, c->pick_count, err));
     mark_stayers(c);
-    const bool tells = c->range->before_partial_commit != NULL &&
+    const bool tells = dr_range_hooks(c->range).before_partial_commit != NULL &&
                        (c->table->is_transactional || c->range->is_moved);
-    return tells ? c->range->before_partial_commit(c->range->arg, err) : DR_OK;
+    return tells ? c->range->hooks->before_partial_commit(c->range->hooks->arg, err) : DR_OK;
 }
 
 static enum dr_code commit_elsewhere(void *arg, struct dr_err *err)
 {
     const struct sql_store_change *c = arg;
     mark_stayers(c);
-    return c->range->before_commit(c->range->arg, err);
+    return c->range->hooks->before_commit(c->range->hooks->arg, err);
 }
 
 /* Tries one statement for a whole batch. Once that is abandoned, it names rows by their keys. */
@@ -383,14 +384,14 @@ static enum dr_code erase_picked(struct sql_store_change *c, bool is_whole_batch
     /* After a failed take, rows are likely to be locked again. */
     const bool locks = !is_whole_batch || !may_delete_first(c) || c->is_abandoned ||
                        (c->store->takes_skipped > 0 && c->table->may_lock);
-    struct dr_sql_transaction t = {.lock_wait_ms = locks ? 0 : first_wait_ms(c),
-                                   .read_takes_locks = locks,
-                                   .read = locks ? lock_picked : NULL,
-                                   .change = locks ? change_picked : delete_first,
-                                   .before_commit =
-                                       c->range->before_commit != NULL ? commit_elsewhere : NULL,
-                                   .begun = c->is_abandoned ? NULL : "store.sql.erase.begun",
-                                   .changed = "store.sql.erase.deleted"};
+    struct dr_sql_transaction t = {
+        .lock_wait_ms = locks ? 0 : first_wait_ms(c),
+        .read_takes_locks = locks,
+        .read = locks ? lock_picked : NULL,
+        .change = locks ? change_picked : delete_first,
+        .before_commit = dr_range_hooks(c->range).before_commit != NULL ? commit_elsewhere : NULL,
+        .begun = c->is_abandoned ? NULL : "store.sql.erase.begun",
+        .changed = "store.sql.erase.deleted"};
     c->uses_span = is_whole_batch && !c->is_abandoned && !may_delete_first(c) && is_span(c);
     return sql_store_transact(c, &t, err);
 }
@@ -436,7 +437,8 @@ static enum dr_code erase_locked(struct sql_store_change *c, uint64_t *pick, str
             enum dr_code rc =
                 try_erase(c, pick + from, count - from < each ? count - from : each, false, &other);
             if (rc != DR_OK) { /* before_commit may have changed something elsewhere */
-                const bool is_unknown = rc == DR_UNKNOWN || c->range->before_commit != NULL;
+                const bool is_unknown =
+                    rc == DR_UNKNOWN || dr_range_hooks(c->range).before_commit != NULL;
                 return is_unknown ? dr_fail(err, DR_UNKNOWN, "%s", other.msg) : DR_OK;
             }
             has_yielded = has_yielded || c->has_yielded;
@@ -466,10 +468,10 @@ static enum dr_code erase_keys(struct sql_store_change *c, struct dr_err *err)
 static enum dr_code ask_to_commit(void *arg, struct dr_err *err)
 {
     struct sql_store_change *c = arg;
-    return sql_store_abandon_if(c, !c->range->may_commit(c->range->arg));
+    return sql_store_abandon_if(c, !c->range->hooks->may_commit(c->range->hooks->arg));
 }
 
-/* See dr_range.may_commit. */
+/* See dr_commit_hooks.may_commit. */
 static enum dr_code erase_whole(struct sql_store_change *c, struct dr_err *err)
 {
     struct dr_sql_transaction t = {
@@ -518,9 +520,9 @@ static enum dr_code erase_batch(struct sql_store *s, const struct dr_range *r,
     if (c.has_values) {
         DR_TRY(sql_store_select_restorable(s, &c.walk, err));
     }
-    return r->may_commit != NULL     ? erase_whole(&c, err)
-           : c.table->key_count == 0 ? sql_store_keyless_erase(&c, err)
-                                     : erase_keys(&c, err);
+    return dr_range_hooks(r).may_commit != NULL ? erase_whole(&c, err)
+           : c.table->key_count == 0            ? sql_store_keyless_erase(&c, err)
+                                                : erase_keys(&c, err);
 }
 
 enum dr_code sql_store_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,

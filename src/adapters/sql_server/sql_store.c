@@ -11,6 +11,7 @@
 #include "base/words.h"
 #include "sql/db/identity.h"
 #include "sql/select/select.h"
+#include "store/relational.h"
 
 static void close_store(void *impl)
 {

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "adapters/sqlite/sqlite_private.h"
+#include "store/relational.h"
 
 enum {
     CHANGE_BLOCK_BYTES = 16 * 1024,
@@ -391,8 +392,9 @@ static enum dr_code run_erase(void *arg, struct dr_err *err)
 static enum dr_code call_hooks(void *arg, struct dr_err *err)
 {
     const struct dr_range *r = ((const struct change *)arg)->range;
-    DR_TRY(r->before_partial_commit != NULL ? r->before_partial_commit(r->arg, err) : DR_OK);
-    return r->before_commit != NULL ? r->before_commit(r->arg, err) : DR_OK;
+    const struct dr_commit_hooks h = dr_range_hooks(r);
+    DR_TRY(h.before_partial_commit != NULL ? h.before_partial_commit(h.arg, err) : DR_OK);
+    return h.before_commit != NULL ? h.before_commit(h.arg, err) : DR_OK;
 }
 
 enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_batch *batch,
@@ -401,7 +403,7 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
     DR_AUTO(change) struct change c = {0};
     *tally = (struct dr_tally){0};
     DR_TRY(init_change(&c, impl, r, batch, tally, err));
-    tally->changed = r->may_commit != NULL ? batch->count : 0;
+    tally->changed = dr_range_hooks(r).may_commit != NULL ? batch->count : 0;
     if (tally->changed == batch->count) {
         return DR_OK;
     }
@@ -417,7 +419,8 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
     const enum dr_code rc = dr_sql_transact(&t, err);
     dr_sqldb_set_watch(c.node->db, NULL, NULL);
     if (rc != DR_OK) {
-        *tally = (struct dr_tally){.is_undone = t.is_undone && r->before_commit == NULL};
+        *tally =
+            (struct dr_tally){.is_undone = t.is_undone && dr_range_hooks(r).before_commit == NULL};
     }
     return rc;
 }

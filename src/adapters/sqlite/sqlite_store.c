@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/url.h"
 #include "sql/select/select.h"
+#include "store/relational.h"
 
 enum { HEALTH_VALID_MS = 1000, HEALTH_WAIT_MS = 5000, GAUGE_MS = 2000, GAUGE_STEPS = 1000 };
 

@@ -6,6 +6,7 @@
 
 #include "adapters/sqlite/sqlite_private.h"
 #include "store/mask.h"
+#include "store/relational.h"
 
 enum { ROWIDS_MAX = 1000 };
 
@@ -77,7 +78,6 @@ enum dr_code sqlite_take(void *impl, const struct dr_range *r, struct dr_take *t
         dr_sqlite_exec(&n->sql, "PRAGMA cache_size = -12000", err)); /* rows are read four times */
     DR_TRY(sqlite_scan(impl, r, take->budget, take->from, take->batch, err));
     range.updated = take->batch;
-    range.before_commit = hand_over;
-    range.arg = take;
+    range.hooks = &(struct dr_commit_hooks){.before_commit = hand_over, .arg = take};
     return sqlite_erase(impl, &range, take->batch, &unused, err);
 }

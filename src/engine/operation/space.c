@@ -11,6 +11,7 @@
 #include "engine/queue/reclaimed.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/reclaim/reclaim.h"
+#include "store/relational.h"
 
 enum { WORTH_SAYING_BYTES = 100 * 1000 * 1000, SIZE_TEXT_BYTES = 32 };
 

@@ -10,6 +10,7 @@
 
 #include "base/fault.h"
 #include "engine/step/step_private.h"
+#include "store/relational.h"
 
 enum { OUTCOME_WAIT_MS_MAX = 10 * 60 * 1000 };
 
@@ -125,9 +126,8 @@ static enum dr_code erase_secured(struct dr_step_run *run, struct dr_tally *tall
 {
     struct dr_store *store = run->env->session.store;
     struct dr_range range = run->spec.range;
-    range.before_partial_commit =
-        run->spec.with_archive && range.mask == NULL ? allow_partial : NULL;
-    range.arg = run;
+    const struct dr_commit_hooks hooks = {.before_partial_commit = allow_partial, .arg = run};
+    range.hooks = run->spec.with_archive && range.mask == NULL ? &hooks : NULL;
     run->is_commit_put_off = false;
     enum dr_code rc = dr_store_erase(store, &range, run->env->batch, tally, err);
     if (!run->is_commit_put_off) {

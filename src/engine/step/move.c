@@ -20,6 +20,7 @@
 #include "engine/step/step_private.h"
 #include "engine/undo/undo.h"
 #include "sql/dest/dest.h"
+#include "store/relational.h"
 
 enum { LOCKED_WAIT_MS_MAX = 250, BACK_OFF_BATCHES_MAX = 63 };
 
@@ -118,8 +119,7 @@ static enum dr_code copy_and_try(struct copying *c, struct dr_tally *tally, stru
         (void)copy_batch(c);
         return DR_OK;
     }
-    range.may_commit = is_copied;
-    range.arg = c;
+    range.hooks = &(struct dr_commit_hooks){.may_commit = is_copied, .arg = c};
     enum dr_code rc = dr_store_erase(c->run->env->session.store, &range, &m->part, tally, err);
     (void)pthread_join(thread, NULL);
     m->back_off = tally->erased > 0                    ? 0
@@ -185,8 +185,7 @@ static enum dr_code erase_copied(struct dr_step_run *run, struct dr_tally *tally
     }
     m->is_noted = false;
     DR_TRY(note_stayers(run, err));
-    range.before_partial_commit = note_stayers;
-    range.arg = run;
+    range.hooks = &(struct dr_commit_hooks){.before_partial_commit = note_stayers, .arg = run};
     const enum dr_code rc = dr_store_erase(run->env->session.store, &range, &m->part, tally, err);
     tally->changed += b->count - m->part.count; /* so that they are pending */
     DR_TRY(rc);

@@ -13,6 +13,7 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
 #include "store/handle.h"
+#include "store/relational.h"
 
 enum {
     PARTITIONS_MAX = 8,

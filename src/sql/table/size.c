@@ -6,6 +6,7 @@
 
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
+#include "store/relational.h"
 #include "store/store.h"
 
 static const struct {

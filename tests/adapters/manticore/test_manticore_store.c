@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "adapters/manticore/manticore_help.h"
+#include "store/handle.h"
 
 #define SHARD "system.users_s0"
 #define COLUMNS "id bigint, name string"
@@ -592,7 +593,7 @@ static void urls_are_taken_apart(void **state)
     (void)snprintf(url, sizeof url, "manticore://ann:s%%40crt@%s?binary=other:1&read_timeout=9",
                    n->sql[0]);
     assert_int_equal(dr_store_open(url, &s, &e), DR_OK);
-    assert_null(strstr(dr_store_url(s), "crt"));
+    assert_null(strstr(s->shown_url, "crt"));
     struct dr_survey *survey = NULL;
     assert_int_equal(dr_store_survey_spec(s, "{}", &survey, &e), DR_OK);
     assert_non_null(strstr(survey->extra, "\"binary\":\"other:1\""));

@@ -3,6 +3,8 @@
 /* The Redis adapter against real stand-alone servers. */
 #include "adapters/redis/redis_help.h"
 
+#include "store/handle.h"
+
 static const char *extra_of(const char *spec, struct dr_survey **out)
 {
     must(dr_store_survey_spec(store, spec, out, &err));
@@ -39,7 +41,7 @@ static void open_refuses_a_broken_url_and_hides_the_password(void **state)
         assert_null(strstr(err.msg, "heim@"));
     }
     must(dr_store_open("redis://u:p%40ss@[::1]:7000,other:7001/2", &store, &err));
-    assert_null(strstr(dr_store_url(store), "p%40ss"));
+    assert_null(strstr(store->shown_url, "p%40ss"));
     dr_store_close(store);
 }
 
