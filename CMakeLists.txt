@@ -112,7 +112,7 @@ foreach(text IN LISTS TEXTS)
 endforeach()
 add_custom_target(generated_sources DEPENDS ${PROTO_SOURCES} ${TEXT_HEADERS}) # also for tools that only read sources
 
-add_library(libdrover STATIC ${DROVER_SOURCES} ${PROTO_SOURCES})
+add_library(libdrover STATIC ${DROVER_SOURCES} ${DESCRIPTIONS} ${PROTO_SOURCES})
 add_dependencies(libdrover generated_sources)
 target_include_directories(libdrover PUBLIC ${CMAKE_BINARY_DIR}/generated)
 set_target_properties(libdrover PROPERTIES OUTPUT_NAME drover)

@@ -10,6 +10,16 @@ find "$root" -name '*.[ch]' | LC_ALL=C sort | awk -v root="$root" -v table="$(di
 function complain(what) { print file ": " what; bad = 1 }
 function folder_of(name) { return sub(/\/[^\/]*$/, "", name) ? name : "" }
 function top_of(name) { sub(/\/.*/, "", name); return name }
+function store_of(name,    step) { return split(name, step, "/") > 1 && step[1] == "adapters" ? step[2] : "" }
+
+function has_rank(name,    pattern) {
+    if (store_of(name) != "") {
+        pattern = name ~ /\/description$/ ? "adapters/*/description" : "adapters/*"
+        rank[name] = rank[pattern]
+        floor[name] = floor[pattern]
+    }
+    return name in rank
+}
 
 function read_ranks(    line, names, n, ranks, floors) {
     while ((getline line <table) > 0) {
@@ -37,10 +47,10 @@ function may_use_adapter(header) {
 
 function check_own(header,    other) {
     other = folder_of(header)
-    if (other == folder) return
+    if (other == folder || (store_of(other) != "" && store_of(other) == store_of(folder))) return
     if (other == "") {
         complain("\"" header "\" has no folder; write it from src/")
-    } else if (!(other in rank)) {
+    } else if (!has_rank(other)) {
         complain("\"" header "\" is not in a folder of tools/layers.txt")
     } else if (header ~ /_private\.h$/) {
         complain("\"" header "\" is private to " other "/")
@@ -55,6 +65,7 @@ function check_own(header,    other) {
 
 function check_library(header,    names) {
     for (names in users_of) {
+        if (header ~ names && folder ~ /\/description$/) complain("a description must not need <" header ">")
         if (header ~ names && path !~ "^(" users_of[names] ")") complain("<" header "> belongs to " users_of[names])
     }
 }
@@ -81,7 +92,7 @@ BEGIN {
     file = $0
     path = substr(file, length(root) + 2)
     folder = folder_of(path)
-    if (!(folder in rank)) {
+    if (!has_rank(folder)) {
         complain("the folder \"" folder "\" has no rank; add it to tools/layers.txt")
         next
     }

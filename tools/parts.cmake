@@ -10,6 +10,11 @@ foreach(name IN LISTS REQUIRED_LIBRARIES)
     add_compile_options(${${name}_CFLAGS})
 endforeach()
 
+# The descriptions of the stores are in every build, and never in a module.
+set(DESCRIPTIONS ${DROVER_SOURCES})
+list(FILTER DESCRIPTIONS INCLUDE REGEX "^src/adapters/[^/]+/description/")
+list(REMOVE_ITEM DROVER_SOURCES ${DESCRIPTIONS})
+
 # part(SWITCH TITLE SOURCES [LIBRARIES...] [NEEDS switch...]): SOURCES is a pattern for files below src/.
 # A part is left out if its switch is off, if a library is lacking, or if a part that it needs is left out.
 macro(part switch title sources)

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/str.h"
+#include "base/url_rules.h"
 #include "base/words.h"
 #include <stdio.h>
 
@@ -122,41 +123,51 @@ enum dr_code dr_url_decode(struct dr_url_part part, char **text, struct dr_err *
     return DR_OK;
 }
 
-static const struct {
-    const char *scheme, *engine;
-} engines[] = {
-    {"mysql", "mysql"},         {"mariadb", "mysql"},   {"postgres", "postgres"},
-    {"postgresql", "postgres"}, {"sqlite", "sqlite"},   {"manticore", "manticore"},
-    {"redis", "redis"},         {"mongodb", "mongodb"}, {"mongodb+srv", "mongodb"},
-    {"rediss", "redis"},        {"valkey", "redis"},    {"valkeys", "redis"},
-    {"http", "qdrant"},         {"https", "qdrant"},    {"s3", "s3"},
-};
+/* The entry after the last one stands for an unknown scheme. */
+static struct engine {
+    const char *name;
+    struct dr_url_rules rules;
+} engines[DR_STORES_MAX + 1];
+static size_t engine_count;
 
-static const char *find_engine(struct dr_url_part scheme)
+void dr_url_register(const char *engine, const struct dr_url_rules *rules)
 {
-    for (size_t i = 0; i < sizeof engines / sizeof engines[0]; i++) {
-        if (strlen(engines[i].scheme) == scheme.len &&
-            strncasecmp(scheme.at, engines[i].scheme, scheme.len) == 0) {
-            return engines[i].engine;
+    engines[engine_count++] = (struct engine){engine, *rules};
+}
+
+static const struct engine *find_engine(struct dr_url_part scheme)
+{
+    for (size_t i = 0; i < engine_count; i++) {
+        const char *schemes = engines[i].rules.schemes;
+        for (struct dr_url_part rest = {schemes, strlen(schemes)}; rest.at != NULL;) {
+            const struct dr_url_part own = dr_url_next(&rest, ' ');
+            if (own.len == scheme.len && strncasecmp(scheme.at, own.at, own.len) == 0) {
+                return &engines[i];
+            }
         }
     }
-    return NULL;
+    return &engines[engine_count];
 }
 
 struct dr_url_part dr_url_plain_scheme(const char *text)
 {
     const char *name = text + (strncasecmp(text, jdbc, strlen(jdbc)) == 0 ? strlen(jdbc) : 0);
     const struct dr_url_part plain = {name, strcspn(name, "+:")};
-    const char *engine = find_engine(plain);
-    return engine != NULL && (strcmp(engine, "mysql") == 0 || strcmp(engine, "postgres") == 0)
-               ? plain
-               : (struct dr_url_part){text, strcspn(text, ":")};
+    return find_engine(plain)->rules.allows_driver ? plain
+                                                   : (struct dr_url_part){text, strcspn(text, ":")};
 }
 
 const char *dr_url_engine(const char *text)
 {
     const struct dr_url_part scheme = dr_url_plain_scheme(text);
-    return strchr(scheme.at, ':') == NULL ? NULL : find_engine(scheme);
+    return strchr(scheme.at, ':') == NULL ? NULL : find_engine(scheme)->name;
+}
+
+const struct dr_url_rules *dr_url_rules(const char *url)
+{
+    return &(dr_url_engine(url) == NULL ? &engines[engine_count]
+                                        : find_engine(dr_url_plain_scheme(url)))
+                ->rules;
 }
 
 /* ---- comparing ---- */
@@ -226,9 +237,7 @@ bool dr_url_is_same_place(const char *a, const char *b)
 {
     const struct dr_url x = split_place(a);
     const struct dr_url y = split_place(b);
-    const char *engine = dr_url_engine(a);
-    /* Without a path, PostgreSQL takes the database that is named like the user. */
-    bool is_user_database = x.path.len == 0 && engine != NULL && strcmp(engine, "postgres") == 0;
+    const bool is_user_database = x.path.len == 0 && dr_url_rules(a)->defaults_to_user;
     return dr_url_is_same_engine(a, b) && dr_url_part_equals(x.hosts, y.hosts) &&
            dr_url_part_equals(x.path, y.path) &&
            (!is_user_database || dr_url_part_equals(x.user, y.user)) &&

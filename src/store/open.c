@@ -9,23 +9,55 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "obs/log.h"
+#include "store/description.h"
 #include "store/handle.h"
 
-enum { ADAPTERS_MAX = 24, SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
+enum { SCHEME_BYTES_MAX = 32, URL_BYTES_MAX = 4096 };
 
-static struct dr_adapter adapters[ADAPTERS_MAX];
-static size_t adapter_count;
-static char schemes[ADAPTERS_MAX * SCHEME_BYTES_MAX];
+static const struct dr_store_description *stores[DR_STORES_MAX + 1];
+static size_t store_count;
+static char schemes[DR_STORES_MAX * SCHEME_BYTES_MAX];
 
-void dr_store_register(struct dr_adapter adapter)
+void dr_store_add(const struct dr_store_description *store)
 {
     const size_t used = strlen(schemes);
-    assert(adapter_count < ADAPTERS_MAX);
-    adapters[adapter_count++] = adapter;
-    if (!adapter.is_unlisted) {
-        (void)snprintf(schemes + used, sizeof schemes - used, "%s%s", used > 0 ? " " : "",
-                       adapter.scheme);
+    assert(store_count < DR_STORES_MAX && store->nouns.items != NULL);
+    stores[store_count++] = store;
+    if (!store->is_internal) {
+        dr_url_register(store->name, &store->url);
     }
+    if (!store->is_internal && store->ops != NULL) {
+        (void)snprintf(schemes + used, sizeof schemes - used, "%s%s", used > 0 ? " " : "",
+                       store->url.schemes);
+    }
+}
+
+const struct dr_store_description *const *dr_store_descriptions(void)
+{
+    return stores;
+}
+
+const struct dr_store_description *dr_store_describe_name(const char *name)
+{
+    size_t i = 0;
+    while (i < store_count && !dr_is_same_text(stores[i]->name, name)) {
+        i++;
+    }
+    return stores[i];
+}
+
+const struct dr_store_description *dr_store_describe(const char *url)
+{
+    if (url == NULL || strchr(url, ':') == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < store_count; i++) {
+        if (stores[i]->is_internal &&
+            dr_url_part_is(dr_url_plain_scheme(url), stores[i]->url.schemes)) {
+            return stores[i];
+        }
+    }
+    return dr_store_describe_name(dr_url_engine(url));
 }
 
 const char *dr_store_schemes(void)
@@ -33,21 +65,11 @@ const char *dr_store_schemes(void)
     return schemes;
 }
 
-static const struct dr_store_ops *find_ops(const char *scheme)
+static enum dr_code refuse_scheme(const struct dr_store_description *store, const char *scheme,
+                                  struct dr_err *err)
 {
-    for (size_t i = 0; i < adapter_count; i++) {
-        if (strcmp(adapters[i].scheme, scheme) == 0) {
-            return adapters[i].ops();
-        }
-    }
-    return NULL;
-}
-
-static enum dr_code refuse_scheme(const char *url, const char *scheme, struct dr_err *err)
-{
-    const char *engine = dr_url_engine(url);
     const char *advice =
-        engine == NULL ? NULL : dr_build_advice(strcmp(engine, "mysql") == 0 ? "mariadb" : engine);
+        store == NULL ? NULL : dr_build_advice(store->part != NULL ? store->part : store->name);
     if (advice != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", scheme, advice);
     }
@@ -68,10 +90,11 @@ static enum dr_code open_url(const char *url, struct dr_store **out, struct dr_e
     }
     memcpy(scheme, name.at, length);
     scheme[length] = '\0';
-    const struct dr_store_ops *ops = find_ops(scheme);
-    if (ops == NULL) {
-        return refuse_scheme(url, scheme, err);
+    const struct dr_store_description *store = dr_store_describe(url);
+    if (store == NULL || store->ops == NULL || !dr_is_listed(scheme, store->url.schemes)) {
+        return refuse_scheme(store, scheme, err);
     }
+    const struct dr_store_ops *ops = store->ops();
     struct dr_store *s = dr_calloc(1, sizeof *s);
     s->ops = ops;
     s->shown_url = dr_strdup(dr_url_redact(url, shown, sizeof shown));

@@ -2,30 +2,11 @@
 /* The words of each engine. Pure. */
 #include "engine/plan/nouns.h"
 
-#include <string.h>
-
-#include "base/url.h"
-#include "store/sharded.h"
+#include <stddef.h>
 
 const struct dr_nouns *dr_nouns_of(const char *store_url)
 {
     static const struct dr_nouns general = {"collection", "COLLECTION", "items"};
-    static const struct dr_nouns tables = {"table", "TABLE", "rows"};
-    static const struct {
-        const char *engine;
-        struct dr_nouns nouns;
-    } others[] = {{"redis", {"keyspace", "KEYSPACE", "keys"}},
-                  {"mongodb", {"collection", "COLLECTION", "documents"}},
-                  {"qdrant", {"collection", "COLLECTION", "points"}},
-                  {"s3", {"bucket", "BUCKET", "objects"}}};
-    const char *engine = store_url == NULL ? NULL : dr_url_engine(store_url);
-    if (engine == NULL) {
-        return store_url != NULL && strcmp(store_url, DR_SHARDED_URL) == 0 ? &tables : &general;
-    }
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
-        if (strcmp(others[i].engine, engine) == 0) {
-            return &others[i].nouns;
-        }
-    }
-    return &tables;
+    const struct dr_store_description *store = dr_store_describe(store_url);
+    return store != NULL ? &store->nouns : &general;
 }

@@ -2,11 +2,7 @@
 /* What the users of a store call a collection and its items. Pure. */
 #pragma once
 
-struct dr_nouns {
-    const char *collection; /* "table" */
-    const char *heading;    /* "TABLE" */
-    const char *items;      /* "rows" */
-};
+#include "store/description.h"
 
 /* General words for an unknown store, or for NULL. */
 const struct dr_nouns *dr_nouns_of(const char *store_url);

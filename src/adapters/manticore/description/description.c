@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes Manticore. Pure. */
+#include "store/description.h"
+
+#include "adapters/manticore/manticore_store.h"
+
+const struct dr_store_description dr_manticore_description = {
+    .name = "manticore",
+    .title = "Manticore",
+    .url = {"manticore", ":9306", .allows_user_alone = true},
+    .nouns = {"table", "TABLE", "rows"},
+#ifdef DROVER_STORE_MANTICORE
+    .ops = dr_store_manticore_ops,
+#endif
+};

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the objects of an S3 bucket. Pure. */
+#include "store/description.h"
+
+#include "adapters/objects/objects.h"
+
+const struct dr_store_description dr_s3_description = {
+    .name = "s3",
+    .title = "S3",
+    .url = {.schemes = "s3"},
+    .nouns = {"bucket", "BUCKET", "objects"},
+#ifdef DROVER_S3
+    .ops = dr_store_objects_ops,
+#endif
+};

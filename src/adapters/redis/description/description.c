@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes Redis and Valkey. Pure. */
+#include "store/description.h"
+
+#include "adapters/redis/redis_store.h"
+
+const struct dr_store_description dr_redis_description = {
+    .name = "redis",
+    .title = "Redis",
+    .url = {"redis rediss valkey valkeys", ":6379", .has_raw_password = true},
+    .nouns = {"keyspace", "KEYSPACE", "keys"},
+#ifdef DROVER_STORE_REDIS
+    .ops = dr_store_redis_ops,
+#endif
+};

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes a sharded table without a front. Pure. */
+#include "store/description.h"
+
+#include "adapters/sharded/sharded_store.h"
+
+const struct dr_store_description dr_sharded_description = {
+    .name = "catalog",
+    .title = "Sharded tables",
+    .url = {.schemes = DR_SHARDED_SCHEME},
+    .nouns = {"table", "TABLE", "rows"},
+    .ops = dr_store_sharded_ops,
+    .is_internal = true,
+};

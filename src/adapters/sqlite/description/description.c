@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes SQLite. Pure. */
+#include "store/description.h"
+
+#include "adapters/sqlite/sqlite_store.h"
+#include "sql/text/traits.h"
+
+const struct dr_store_description dr_sqlite_description = {
+    .name = "sqlite",
+    .title = "SQLite",
+    .url = {.schemes = "sqlite"},
+    .nouns = {"table", "TABLE", "rows"},
+#ifdef DROVER_STORE_SQLITE
+    .ops = dr_store_sqlite_ops,
+#endif
+    .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_SQLITE},
+};
