@@ -35,10 +35,10 @@ expect private archive/rows/a.c '"archive/a_private.h"'
 
 expect ok adapters/adapters.c '"adapters/sqlite/sqlite_store.h"'
 expect ok drover/main.c '"adapters/adapters.h"'
-expect ok jobs/qdrant/purge/a.c '"adapters/qdrant/client.h"'
+expect ok jobs/qdrant/reshard/a.c '"adapters/qdrant/client.h"'
 expect store/store.h tables/a.c '"adapters/sqlite/sqlite_store.h"'
 expect store/store.h cli/a.c '"adapters/adapters.h"'
-expect store/store.h jobs/qdrant/purge/a.c '"adapters/redis/redis_store.h"'
+expect store/store.h jobs/qdrant/reshard/a.c '"adapters/redis/redis_store.h"'
 
 expect ok sql/postgres/a.c '<libpq-fe.h>'
 expect belongs sql/db/a.c '<libpq-fe.h>'

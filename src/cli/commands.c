@@ -665,6 +665,7 @@ void dr_commands_register(void)
     dr_command_add(dr_cli_subject_find_command);
     dr_command_add(dr_cli_subject_export_command);
     dr_command_add(dr_cli_tokenserver_command);
+    dr_cli_legal_complete_help();
     for (size_t i = 0; i < sizeof other_commands / sizeof other_commands[0]; i++) {
         dr_command_add(other_commands[i]);
     }

@@ -7,6 +7,9 @@
 #include <text/cli/examples.txt.h>
 #include <text/cli/examples_more.txt.h>
 
+#include "engine/store_purge.h"
+#include "store/description.h"
+
 static bool read_pair(const char *text, struct dr_example *example)
 {
     int used = 0;
@@ -18,13 +21,18 @@ static bool read_pair(const char *text, struct dr_example *example)
 
 bool dr_example_next(struct dr_example *example)
 {
-    if (!example->is_more) {
-        if (read_pair(examples_txt, example)) {
+    enum { FILES = 2 };
+    static const char *const files[FILES] = {examples_txt, examples_more_txt};
+    const struct dr_store_description *const *stores = dr_store_descriptions();
+    for (int i = example->source; i < FILES || stores[i - FILES] != NULL; i++) {
+        const struct dr_store_purge *purge = i < FILES ? NULL : stores[i - FILES]->purge;
+        const char *text = i < FILES ? files[i] : purge != NULL ? purge->examples : NULL;
+        if (text != NULL && read_pair(text, example)) {
             return true;
         }
-        *example = (struct dr_example){.is_more = true};
+        *example = (struct dr_example){.is_more = true, .source = i + 1};
     }
-    return read_pair(examples_more_txt, example);
+    return false;
 }
 
 bool dr_example_is_of(const struct dr_example *example, const char *words)

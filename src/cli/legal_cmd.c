@@ -4,13 +4,16 @@
 
 #include <stdio.h>
 
+#include "base/words.h"
 #include "engine/expiry/erasures.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/plan/columns.h"
 #include "engine/queue/shared.h"
 #include "engine/request/paths.h"
+#include "store/description.h"
 
-const struct dr_option dr_cli_legal_add_options[] = {
+/* A help text that begins with a colon gets the stores that take the option in front of it. */
+struct dr_option dr_cli_legal_add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
     {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
@@ -24,13 +27,12 @@ const struct dr_option dr_cli_legal_add_options[] = {
      .key = "where"},
     {"with-children", NULL, "SQL: also the rows that refer to those, on any level", DR_OPT_FLAG,
      .key = "with_children"},
-    {"filter", "QUERY", "MongoDB and Qdrant: the documents or points that match", DR_OPT_QUERY,
-     .key = "filter"},
-    {"match", "PATTERN", "Redis: the keys that match, such as 'user:42:*'; may be repeated",
-     DR_OPT_TEXT, .key = "match", .is_many = true},
-    {"prefix", "FOLDER", "S3: the objects below this folder; may be repeated", DR_OPT_TEXT,
+    {"filter", "QUERY", ": the documents or points that match", DR_OPT_QUERY, .key = "filter"},
+    {"match", "PATTERN", ": the keys that match, such as 'user:42:*'; may be repeated", DR_OPT_TEXT,
+     .key = "match", .is_many = true},
+    {"prefix", "FOLDER", ": the objects below this folder; may be repeated", DR_OPT_TEXT,
      .key = "prefixes", .is_many = true},
-    {"key", "KEY", "Redis and S3: the key or object with this name; may be repeated", DR_OPT_TEXT,
+    {"key", "KEY", ": the key or object with this name; may be repeated", DR_OPT_TEXT,
      .key = "keys", .is_many = true},
     {0},
 };
@@ -43,6 +45,25 @@ const struct dr_option dr_cli_legal_release_options[] = {
      .shown_as = "note"},
     {0},
 };
+
+void dr_cli_legal_complete_help(void)
+{
+    for (struct dr_option *o = dr_cli_legal_add_options; o->name != NULL; o++) {
+        struct dr_str text = {0}; /* kept until the process ends */
+        const char *last = NULL;
+        for (const struct dr_store_description *const *s = dr_store_descriptions();
+             o->help[0] == ':' && *s != NULL; s++) {
+            if ((*s)->holds != NULL && dr_is_listed(o->key, (*s)->holds->keys)) {
+                dr_str_addf(&text, "%s%s", text.len > 0 ? ", " : "", dr_or_empty(last));
+                last = (*s)->title;
+            }
+        }
+        if (last != NULL) {
+            dr_str_addf(&text, "%s%s%s", text.len > 0 ? " and " : "", last, o->help);
+            o->help = text.data;
+        }
+    }
+}
 
 static uint64_t items_of(const json_t *record)
 {

@@ -4,7 +4,8 @@
 
 #include "cli/cli_private.h"
 
-extern const struct dr_option dr_cli_legal_add_options[];
+void dr_cli_legal_complete_help(void); /* call it before the options are read */
+extern struct dr_option dr_cli_legal_add_options[];
 extern const struct dr_option dr_cli_legal_list_options[];
 extern const struct dr_option dr_cli_legal_release_options[];
 

@@ -48,7 +48,7 @@ int main(int argc, char **argv)
     dr_serve_fn *serve = NULL;
 #endif
     dr_adapters_register();
-    dr_kinds_register(dr_jobs_kinds);
+    dr_jobs_register();
     dr_kinds_register(dr_tables_kinds);
     return dr_cli_main(argc, (const char *const *)argv, &stop, serve);
 }

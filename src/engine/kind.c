@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { KINDS_MAX = 32, NAME_BYTES = 32 };
+enum { KINDS_MAX = 48, NAME_BYTES = 32 };
 
 static const struct dr_kind *kinds[KINDS_MAX];
 static size_t kind_count;

@@ -1,31 +1,36 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists the kinds: one line for each folder. */
+/* Lists the kinds in the order of help and schemas. */
 #include "jobs/jobs.h"
 
-#define KINDS(X)                                                                                   \
-    X(dr_tenant_drop_kind)                                                                         \
-    X(dr_purge_kind)                                                                               \
-    X(dr_redis_purge_kind)                                                                         \
-    X(dr_redis_expire_kind)                                                                        \
-    X(dr_redis_stats_kind)                                                                         \
-    X(dr_sql_purge_kind)                                                                           \
-    X(dr_sql_family_kind)                                                                          \
-    X(dr_sql_mask_kind)                                                                            \
-    X(dr_sql_update_kind)                                                                          \
-    X(dr_mongodb_drop_kind)                                                                        \
-    X(dr_mongodb_purge_kind)                                                                       \
-    X(dr_mongodb_mask_kind)                                                                        \
-    X(dr_qdrant_purge_kind)                                                                        \
-    X(dr_qdrant_reshard_kind)                                                                      \
-    X(dr_qdrant_promote_kind)                                                                      \
-    X(dr_s3_purge_kind)                                                                            \
-    X(dr_subject_erase_kind)                                                                       \
-    X(dr_sql_run_kind)                                                                             \
-    X(dr_archive_restore_kind)
+#include "jobs/purge/kind.h"
 
-#define DECLARE(kind) extern const struct dr_kind kind;
-#define ADDRESS(kind) &(kind),
+#define ADD_KIND(name)                                                                             \
+    extern const struct dr_kind name;                                                              \
+    dr_kinds_register((const struct dr_kind *[]){&(name), NULL})
 
-KINDS(DECLARE)
-
-const struct dr_kind *const dr_jobs_kinds[] = {KINDS(ADDRESS) NULL};
+void dr_jobs_register(void)
+{
+    ADD_KIND(dr_tenant_drop_kind);
+    dr_kinds_register((const struct dr_kind *[]){&dr_purge_kind, NULL});
+    ADD_KIND(dr_redis_purge_kind);
+    ADD_KIND(dr_redis_expire_kind);
+    ADD_KIND(dr_redis_stats_kind);
+    ADD_KIND(dr_sql_purge_kind);
+    ADD_KIND(dr_sql_family_kind);
+    ADD_KIND(dr_sql_mask_kind);
+    ADD_KIND(dr_sql_update_kind);
+    ADD_KIND(dr_mongodb_drop_kind);
+    ADD_KIND(dr_mongodb_purge_kind);
+    ADD_KIND(dr_mongodb_mask_kind);
+    dr_purge_register_store(dr_store_describe_name("qdrant")); /* before its other kinds */
+    ADD_KIND(dr_qdrant_reshard_kind);
+    ADD_KIND(dr_qdrant_promote_kind);
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
+        if ((*s)->purge != NULL) {
+            dr_purge_register_store(*s);
+        }
+    }
+    ADD_KIND(dr_subject_erase_kind);
+    ADD_KIND(dr_sql_run_kind);
+    ADD_KIND(dr_archive_restore_kind);
+}

@@ -4,5 +4,5 @@
 
 #include "engine/kind.h"
 
-/* For dr_kinds_register. */
-extern const struct dr_kind *const dr_jobs_kinds[];
+/* Call it once, after the stores are registered. */
+void dr_jobs_register(void);

@@ -8,6 +8,7 @@
 #include "base/json_scan.h"
 #include "base/str.h"
 #include "base/words.h"
+#include "store/description.h"
 #include "store/handle.h"
 
 enum { BLOCK_BYTES = 4096 };
@@ -51,15 +52,16 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
 {
     const char *key;
     json_t *value;
-    if (s->ops->legal == NULL) {
+    const struct dr_store_description *store = dr_store_describe(s->shown_url);
+    if (s->ops->legal == NULL || store == NULL || store->holds == NULL) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
                        s->shown_url);
     }
     json_object_foreach(selection, key, value)
     {
-        if (strcmp(key, "archived") != 0 && !dr_is_listed(key, s->ops->legal->keys)) {
+        if (strcmp(key, "archived") != 0 && !dr_is_listed(key, store->holds->keys)) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
-                           key, s->shown_url, s->ops->legal->keys);
+                           key, s->shown_url, store->holds->keys);
         }
     }
     DR_TRY(s->ops->legal->examine(s->impl, selection, out, err));

@@ -27,8 +27,24 @@ struct dr_legal_count {
     json_t *warnings;   /* an array of the caller's, to which the adapter may add texts */
 };
 
+/* The topic `holds` of a store's description. Descriptions that share one are names for the same
+ * kind of server. By default, a hold applies to every store of its kind. */
+struct dr_store_holds {
+    const char *keys;      /* of a selection that this store takes, separated by spaces */
+    bool spans_sql_stores; /* its items may be in any SQL database */
+    /* Identities without a common word prove that two databases differ. Set it only if a word
+     * survives every restart, failover and change of login, or if `may_be_same` knows the rest. */
+    bool has_stable_identity;
+    /* Both are optional, and compare identities without a common word. */
+    bool (*is_same)(const char *identity_a, const char *identity_b);
+    bool (*may_be_same)(const char *url_a, const char *identity_a, const char *url_b,
+                        const char *identity_b);
+    /* Optional. Converts a filter that was written in the store's own syntax to JSON. */
+    enum dr_code (*read_filter)(const char *where, const json_t *given, dr_wall_ms now,
+                                json_t **out, struct dr_err *err);
+};
+
 struct dr_legal_ops {
-    const char *keys;         /* of a selection that this store takes, separated by spaces */
     bool restore_can_replace; /* so a rollback must know the holds too */
     /* Checks a new hold's selection against the server, completes its names, and counts.
      * "archived" lists the tables of this store's archives, and is not kept. The archives of the

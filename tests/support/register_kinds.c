@@ -8,6 +8,6 @@
 __attribute__((constructor)) static void register_kinds(void)
 {
     dr_adapters_register();
-    dr_kinds_register(dr_jobs_kinds);
+    dr_jobs_register();
     dr_kinds_register(dr_tables_kinds);
 }

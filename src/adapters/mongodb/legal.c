@@ -493,5 +493,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
     }
 }
 
-const struct dr_legal_ops mongodb_legal_ops = {
-    .keys = "database table filter", .examine = examine, .count = count_hold, .use = use};
+const struct dr_legal_ops mongodb_legal_ops = {.examine = examine, .count = count_hold, .use = use};

@@ -156,10 +156,8 @@ static void use_holds(void *impl, struct dr_legal_holds *holds)
 
 const struct dr_store_ops *dr_store_objects_ops(void)
 {
-    static const struct dr_legal_ops legal = {.keys = "keys prefixes",
-                                              .examine = objects_examine,
-                                              .count = objects_count_hold,
-                                              .use = use_holds};
+    static const struct dr_legal_ops legal = {
+        .examine = objects_examine, .count = objects_count_hold, .use = use_holds};
     static const struct dr_store_ops ops = {
         .scheme = "s3",
         .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,

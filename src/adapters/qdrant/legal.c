@@ -136,4 +136,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
 }
 
 const struct dr_legal_ops qdrant_legal_ops = {
-    .keys = "table filter", .examine = examine, .count = count, .use = use, .find = find};
+    .examine = examine, .count = count, .use = use, .find = find};

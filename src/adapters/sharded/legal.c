@@ -56,5 +56,4 @@ static void use(void *impl, struct dr_legal_holds *holds)
     ((struct sharded_store *)impl)->holds = holds;
 }
 
-const struct dr_legal_ops sharded_legal_ops = {
-    .keys = "table where", .examine = examine, .count = count, .use = use};
+const struct dr_legal_ops sharded_legal_ops = {.examine = examine, .count = count, .use = use};

@@ -36,7 +36,7 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
 }
 
 const struct dr_legal_ops sql_store_legal_ops = {
-    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
+    .examine = examine, .count = count, .use = use, .find = find};
 
 enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_walk *w,
                                    bool is_mask, struct dr_err *err)

@@ -48,7 +48,7 @@ static enum dr_code find(void *impl, const char *database, const char *table, co
 }
 
 const struct dr_legal_ops sqlite_legal_ops = {
-    .keys = DR_SQL_LEGAL_KEYS, .examine = examine, .count = count, .use = use, .find = find};
+    .examine = examine, .count = count, .use = use, .find = find};
 
 enum dr_code sqlite_read_legal(struct sqlite_node *n, struct sqlite_open_table *t,
                                struct dr_err *err)

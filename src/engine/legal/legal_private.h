@@ -7,6 +7,7 @@
 
 enum legal_match { LEGAL_OTHER, LEGAL_PERHAPS, LEGAL_SAME };
 
+const struct dr_store_holds *legal_rules(const char *url); /* never NULL */
 /* Whether a store, given by its URL and its identity's words, is that of a hold. Pure. */
 enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,
                                    const char *identity);

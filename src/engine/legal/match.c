@@ -6,48 +6,30 @@
 #include "base/json_build.h"
 #include "base/named.h"
 #include "base/url.h"
-#include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/legal/legal_private.h"
-#include "store/sharded.h"
+#include "engine/runner.h"
+#include "store/description.h"
 
-enum { WHEN_BYTES = 40, REDIS_PORT = 6379 };
+enum { WHEN_BYTES = 40 };
 
-static bool has_engine(const char *url, const char *engines)
+const struct dr_store_holds *legal_rules(const char *url)
 {
-    const char *engine = dr_url_engine(url);
-    return engine != NULL && dr_is_listed(engine, engines);
-}
-
-static bool is_catalog(const char *url)
-{
-    return strcmp(url, DR_SHARDED_URL) == 0;
-}
-
-static bool is_sql(const char *url)
-{
-    return is_catalog(url) || has_engine(url, "mysql postgres sqlite");
+    static const struct dr_store_holds cautious = {0};
+    const struct dr_store_description *store = dr_store_describe(url);
+    return store != NULL && store->holds != NULL ? store->holds : &cautious;
 }
 
 bool legal_is_same_kind(const char *hold_url, const char *url)
 {
-    if (is_catalog(hold_url) || is_catalog(url)) {
-        return is_sql(hold_url) && is_sql(url);
+    const struct dr_store_description *held = dr_store_describe(hold_url);
+    const struct dr_store_description *store = dr_store_describe(url);
+    if (store == NULL) { /* it may be any store, unless the URL only names a runner */
+        return dr_runner_find(url, "{}") == NULL;
     }
-    return dr_url_is_same_engine(hold_url, url);
-}
-
-/* A word of MySQL ends with the URL's database, but a job can name any other of that server. */
-static bool shares_server(const char *a, const char *b)
-{
-    for (struct dr_url_part rest = {a, strlen(a)}; rest.at != NULL;) {
-        const struct dr_url_part word = dr_url_next(&rest, ' ');
-        const char *colon = memrchr(word.at, ':', word.len);
-        if (colon != NULL && memmem(b, strlen(b), word.at, (size_t)(colon - word.at) + 1) != NULL) {
-            return true;
-        }
-    }
-    return false;
+    return held != NULL && (held == store || (held->holds != NULL && held->holds == store->holds) ||
+                            (legal_rules(hold_url)->spans_sql_stores && store->sql != NULL) ||
+                            (legal_rules(url)->spans_sql_stores && held->sql != NULL));
 }
 
 static bool is_same_name(const char *a, const char *b)
@@ -57,62 +39,26 @@ static bool is_same_name(const char *a, const char *b)
     return dr_named_name_of(a, x) != NULL && dr_named_name_of(b, y) != NULL && strcmp(x, y) == 0;
 }
 
-static uint32_t next_redis_port(struct dr_url_part *hosts)
-{
-    struct dr_url_part host;
-    uint32_t port = REDIS_PORT;
-    (void)dr_url_address(dr_url_next(hosts, ','), &host, &port);
-    return port;
-}
-
-static bool shares_redis_port(const char *a, const char *b)
-{
-    struct dr_url_part x = dr_url_split(a, true).hosts;
-    const struct dr_url_part others = dr_url_split(b, true).hosts;
-    bool is_shared = x.at == NULL || others.at == NULL;
-    while (!is_shared && x.at != NULL) {
-        const uint32_t port = next_redis_port(&x);
-        for (struct dr_url_part y = others; !is_shared && y.at != NULL;) {
-            is_shared = next_redis_port(&y) == port;
-        }
-    }
-    return is_shared;
-}
-
-static bool have_both(const char *a, const char *b, const char *prefix)
-{
-    return strstr(a, prefix) != NULL && strstr(b, prefix) != NULL;
-}
-
-/* Whether identities without a common word show that these are two databases. */
-static bool is_proven_other(const struct dr_legal_row *hold, const char *url, const char *identity)
-{
-    if (hold->identity[0] == '\0' || identity[0] == '\0' || has_engine(url, "mysql")) {
-        return false; /* MariaDB has no id that outlasts a restart, nor MySQL one for a failover */
-    }
-    if (has_engine(url, "mongodb")) { /* its other words depend on the login */
-        return have_both(hold->identity, identity, "mongodb-set:") ||
-               have_both(hold->identity, identity, "mongodb-cluster:");
-    }
-    /* After a restart, Redis is known only by the address that was written. */
-    return !has_engine(url, "redis") || !shares_redis_port(hold->store_url, url);
-}
-
 enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *url,
                                    const char *identity)
 {
     if (!legal_is_same_kind(hold->store_url, url)) {
         return LEGAL_OTHER;
     }
-    if (is_catalog(hold->store_url) || is_catalog(url)) {
+    const struct dr_store_holds *rules = legal_rules(url);
+    if (rules->spans_sql_stores || legal_rules(hold->store_url)->spans_sql_stores) {
         return LEGAL_PERHAPS;
     }
     if (dr_identity_shares_word(hold->identity, identity) || is_same_name(hold->store_url, url) ||
         dr_url_is_same_place(hold->store_url, url) ||
-        (has_engine(url, "mysql") && shares_server(hold->identity, identity))) {
+        (rules->is_same != NULL && rules->is_same(hold->identity, identity))) {
         return LEGAL_SAME;
     }
-    return is_proven_other(hold, url, identity) ? LEGAL_OTHER : LEGAL_PERHAPS;
+    const bool is_proven_other =
+        rules->has_stable_identity && hold->identity[0] != '\0' && identity[0] != '\0' &&
+        (rules->may_be_same == NULL ||
+         !rules->may_be_same(hold->store_url, hold->identity, url, identity));
+    return is_proven_other ? LEGAL_OTHER : LEGAL_PERHAPS;
 }
 
 struct search {

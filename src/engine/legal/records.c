@@ -7,7 +7,6 @@
 #include "base/json_build.h"
 #include "base/url.h"
 #include "base/words.h"
-#include "data/mongosh.h"
 #include "engine/legal/legal_private.h"
 #include "engine/operation/logins.h"
 #include "engine/request/paths.h"
@@ -212,16 +211,15 @@ static enum dr_code read_selection(struct dr_jr *jr, json_t *selection, struct d
     return dr_jr_finish(jr);
 }
 
-/* A filter of MongoDB may be written as in its shell. */
 static enum dr_code read_query(json_t *request, struct dr_err *err)
 {
     const json_t *given = json_object_get(request, "filter");
-    const char *url = dr_json_get_text(request, "store");
+    const struct dr_store_holds *rules = legal_rules(dr_json_get_text(request, "store"));
     json_t *query = NULL;
-    if (given == NULL || url == NULL || !dr_url_is_same_engine(url, "mongodb://")) {
+    if (given == NULL || rules->read_filter == NULL) {
         return DR_OK;
     }
-    DR_TRY(dr_mongosh_read("filter", given, dr_wall_now(), &query, err));
+    DR_TRY(rules->read_filter("filter", given, dr_wall_now(), &query, err));
     return dr_json_set(request, "filter", query, err);
 }
 

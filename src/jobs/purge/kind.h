@@ -3,6 +3,7 @@
 #pragma once
 
 #include "engine/request/request.h"
+#include "store/description.h"
 
 struct dr_purge {
     const char *collection;
@@ -21,3 +22,7 @@ enum dr_code dr_purge_guard(const struct dr_request *r, struct dr_err *err);
 enum dr_code dr_purge_survey_aged(const struct dr_request *r, struct dr_store *store,
                                   struct dr_survey **out, struct dr_err *err);
 enum dr_code dr_purge_plan(struct dr_plan *p, struct dr_err *err);
+
+extern const struct dr_kind dr_purge_kind;
+/* Registers the kind NAME.purge of a store that has the topic `purge`, unless it exists. */
+void dr_purge_register_store(const struct dr_store_description *store);

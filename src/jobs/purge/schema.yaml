@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-purge:
+purge: &purge
   without: [keep_newest]
   required: [database, collection]
   properties:

@@ -132,7 +132,8 @@ def test_only_their_folders_name_the_kinds(kinds):
         name = path.relative_to(SOURCES)
         for number, line in enumerate(path.read_text().splitlines(), 1):
             if pattern.search(line):
-                (inside if name.parts[0] in ("jobs", "tables") else outside).append(f"\n  {name}:{number}: {line}")
+                is_own = name.parts[0] in ("jobs", "tables") or name.match("adapters/*/description/*")
+                (inside if is_own else outside).append(f"\n  {name}:{number}: {line}")
     truth("the search finds the kinds in their own folders", len(inside) >= len(names))
     truth("no other source names a kind", not outside, "".join(outside))
 

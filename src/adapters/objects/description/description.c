@@ -3,12 +3,16 @@
 #include "store/description.h"
 
 #include "adapters/objects/objects.h"
+#include "store/legal_hold.h"
 
+extern const struct dr_store_purge dr_s3_purge;
 const struct dr_store_description dr_s3_description = {
     .name = "s3",
     .title = "S3",
     .url = {.schemes = "s3"},
     .nouns = {"bucket", "BUCKET", "objects"},
+    .holds = &(const struct dr_store_holds){"keys prefixes", .has_stable_identity = true},
+    .purge = &dr_s3_purge,
 #ifdef DROVER_S3
     .ops = dr_store_objects_ops,
 #endif

@@ -3,12 +3,16 @@
 #include "store/description.h"
 
 #include "adapters/qdrant/qdrant_store.h"
+#include "store/legal_hold.h"
 
+extern const struct dr_store_purge dr_qdrant_purge;
 const struct dr_store_description dr_qdrant_description = {
     .name = "qdrant",
     .title = "Qdrant",
     .url = {"http https", ":6333", .password_variable = "QDRANT_API_KEY"},
     .nouns = {"collection", "COLLECTION", "points"},
+    .holds = &(const struct dr_store_holds){"table filter", .has_stable_identity = true},
+    .purge = &dr_qdrant_purge,
 #ifdef DROVER_STORE_QDRANT
     .ops = dr_store_qdrant_ops,
 #endif

@@ -4,11 +4,13 @@
 
 #include "adapters/redis/redis_store.h"
 
+extern const struct dr_store_holds dr_redis_holds;
 const struct dr_store_description dr_redis_description = {
     .name = "redis",
     .title = "Redis",
     .url = {"redis rediss valkey valkeys", ":6379", .has_raw_password = true},
     .nouns = {"keyspace", "KEYSPACE", "keys"},
+    .holds = &dr_redis_holds,
 #ifdef DROVER_STORE_REDIS
     .ops = dr_store_redis_ops,
 #endif

@@ -3,6 +3,7 @@
 #include "store/description.h"
 
 #include "adapters/sqlite/sqlite_store.h"
+#include "sql/legal/legal.h"
 #include "sql/text/traits.h"
 
 const struct dr_store_description dr_sqlite_description = {
@@ -10,6 +11,7 @@ const struct dr_store_description dr_sqlite_description = {
     .title = "SQLite",
     .url = {.schemes = "sqlite"},
     .nouns = {"table", "TABLE", "rows"},
+    .holds = &(const struct dr_store_holds){DR_SQL_LEGAL_KEYS, .has_stable_identity = true},
 #ifdef DROVER_STORE_SQLITE
     .ops = dr_store_sqlite_ops,
 #endif

@@ -13,9 +13,5 @@ struct dr_qdrant_purge {
     bool lacks_field;         /* after the survey: no point has a value to take the age from */
 };
 
-enum dr_code dr_qdrant_purge_parse(struct dr_jr *jr, struct dr_request *r, struct dr_err *err);
 enum dr_code dr_qdrant_purge_survey(const struct dr_request *r, struct dr_store *store,
                                     struct dr_survey **out, struct dr_err *err);
-enum dr_code dr_qdrant_purge_resolve(struct dr_request *r, const struct dr_survey *s,
-                                     struct dr_err *err);
-enum dr_code dr_qdrant_purge_plan(struct dr_plan *p, struct dr_err *err);

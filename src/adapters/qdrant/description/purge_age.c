@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "adapters/qdrant/collection.h"
+#include "adapters/qdrant/description/purge_private.h"
 #include "base/json_build.h"
 #include "base/suggest.h"
-#include "jobs/qdrant/purge/kind.h"
 #include "store/legal_hold.h"
 
 enum { DAY_S = 86400, DAY_BYTES = 10, MICROSECONDS_IN_A_MS = 1000, PAGE_POINTS = 100 };

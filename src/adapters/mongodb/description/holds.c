@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which MongoDB servers a legal hold applies to. Pure. */
+#include "data/mongosh.h"
+#include "store/legal_hold.h"
+
+/* The other words of an identity depend on the login. */
+static bool lacks_lasting_id(const char *url_a, const char *a, const char *url_b, const char *b)
+{
+    return (strstr(a, "mongodb-set:") == NULL || strstr(b, "mongodb-set:") == NULL) &&
+           (strstr(a, "mongodb-cluster:") == NULL || strstr(b, "mongodb-cluster:") == NULL);
+}
+
+const struct dr_store_holds dr_mongodb_holds = {
+    "database table filter", .has_stable_identity = true, .may_be_same = lacks_lasting_id,
+    .read_filter = dr_mongosh_read};
