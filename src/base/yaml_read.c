@@ -5,6 +5,7 @@
 #include <yaml.h>
 
 #include "base/mem.h"
+#include "base/set.h"
 #include "base/str.h"
 #include "base/words.h"
 #include "base/yaml_private.h"
@@ -274,8 +275,8 @@ static enum dr_code add_pair(struct reader *r, const yaml_event_t *key, const st
 }
 
 /* `written` holds the keys that the object has itself, as opposed to merged ones. */
-static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, json_t *written,
-                              struct node *object)
+static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow,
+                              struct dr_set *written, struct node *object)
 {
     if (r->event.type != YAML_SCALAR_EVENT) {
         return refuse(r, "a key must be text; put a value that begins with { or [ in quotes");
@@ -290,11 +291,7 @@ static enum dr_code read_pair(struct reader *r, unsigned depth, bool is_flow, js
         rc = refuse_key(r, &key, "is indented with a no-break space; write a plain one");
         goto out;
     }
-    if (json_object_get(written, name) != NULL) {
-        rc = refuse_key(r, &key, "is given twice");
-        goto out;
-    }
-    rc = json_object_set_new(written, name, json_true()) != 0 ? dr_fail_text(r->err) : advance(r);
+    rc = dr_set_add_text(written, name) ? advance(r) : refuse_key(r, &key, "is given twice");
     if (rc != DR_OK) {
         goto out;
     }
@@ -328,7 +325,7 @@ static enum dr_code read_collection(struct reader *r, unsigned depth, struct nod
     const bool is_flow = !is_list && r->event.data.mapping_start.style == YAML_FLOW_MAPPING_STYLE;
     DR_TRY(is_list ? check_tag(r, r->event.data.sequence_start.tag, YAML_SEQ_TAG)
                    : check_tag(r, r->event.data.mapping_start.tag, YAML_MAP_TAG));
-    DR_AUTO(json) json_t *written = json_object();
+    DR_AUTO(set) struct dr_set written = {0};
     out->value = is_list ? json_array() : json_object();
     out->inside = is_list ? json_array() : json_object();
     out->height = 1;
@@ -336,8 +333,8 @@ static enum dr_code read_collection(struct reader *r, unsigned depth, struct nod
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = advance(r)) == DR_OK &&
            r->event.type != (is_list ? YAML_SEQUENCE_END_EVENT : YAML_MAPPING_END_EVENT)) {
-        rc =
-            is_list ? read_item(r, depth + 1, out) : read_pair(r, depth + 1, is_flow, written, out);
+        rc = is_list ? read_item(r, depth + 1, out)
+                     : read_pair(r, depth + 1, is_flow, &written, out);
     }
     return rc;
 }

@@ -13,6 +13,7 @@
 #include "archive/remote/remote.h"
 #include "base/file.h"
 #include "base/json_build.h"
+#include "base/set.h"
 #include "care/health_private.h"
 #include "engine/custody/inventory.h"
 #include "engine/expiry/expiry.h"
@@ -76,9 +77,9 @@ struct look {
     dr_wall_ms now;
     struct dr_archive_objects folders; /* `items` is set once an operation has claimed one */
     struct dr_census census;
-    json_t *told_urls;   /* as keys: those that are reported as unreachable */
-    bool is_brief;       /* there are archives in a bucket, and somebody waits */
-    json_int_t share_at; /* when a check last read its whole share; 0: never */
+    struct dr_set told_urls; /* those that are reported as unreachable */
+    bool is_brief;           /* there are archives in a bucket, and somebody waits */
+    json_int_t share_at;     /* when a check last read its whole share; 0: never */
     json_t *details[TOPICS];
     uint64_t count[TOPICS];
     json_t *was_damaged, *is_damaged; /* "OP/STEP": a frame's number; step 0: any of its files */
@@ -377,11 +378,10 @@ static enum dr_code look_in_bucket(struct look *l, const struct dr_op *op, struc
     if (why != NULL) {
         (void)recall_damage(l, op->id, true);
     }
-    if (why != NULL && json_object_get(l->told_urls, url) == NULL) {
+    if (why != NULL && dr_set_add_text(&l->told_urls, url)) {
         const struct dr_archive_location place = dr_custody_place(l->queue, op);
         json_t *detail = describe_folder(&place);
         dr_json_put(&detail, "error", json_incref(why));
-        dr_json_put(&l->told_urls, url, json_true());
         add_detail(l, UNREACHABLE, detail);
     }
     return rc;
@@ -541,7 +541,7 @@ static void dr_auto_look(struct look *l)
         json_decref(l->details[t]);
     }
     dr_census_fini(&l->census);
-    json_decref(l->told_urls);
+    dr_set_fini(&l->told_urls);
     json_decref(l->was_damaged);
     json_decref(l->is_damaged);
     dr_free(l->folders.at);
@@ -554,7 +554,6 @@ enum dr_code dr_findings_of_archives(struct dr_queue *q, const struct dr_health_
     struct look l = {.queue = q,
                      .now = r->at,
                      .is_damaged = json_object(),
-                     .told_urls = json_object(),
                      .budget_bytes = rules->archive_bytes};
     for (int t = 0; t < TOPICS; t++) {
         l.details[t] = json_array();

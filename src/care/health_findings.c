@@ -8,6 +8,7 @@
 #include "base/array.h"
 #include "base/json_build.h"
 #include "base/mem.h"
+#include "base/set.h"
 #include "care/health_private.h"
 #include "tables/health/health.h"
 
@@ -15,10 +16,10 @@ enum { DETAILS_SHOWN = 10, OTHERS_NAMED = 3 };
 
 /* The different values of `key` in the details, as keys. Empty if a detail has none, or has a name
  * that would need quotes in a shell. */
-static json_t *subjects_of(const json_t *details, const char *key)
+static struct dr_set subjects_of(const json_t *details, const char *key)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-";
-    json_t *subjects = json_object();
+    struct dr_set subjects = {0};
     for (size_t i = 0; i < json_array_size(details); i++) {
         const json_t *one = json_array_get(details, i);
         const int64_t id = dr_json_get_integer(one, key);
@@ -26,10 +27,10 @@ static json_t *subjects_of(const json_t *details, const char *key)
         char *name =
             id > 0 ? dr_asprintf("%" PRId64, id) : dr_asprintf("%s", dr_json_get_string(one, key));
         if (name[0] == '\0' || name[0] == '-' || name[strspn(name, plain)] != '\0') {
-            (void)json_object_clear(subjects);
+            dr_set_fini(&subjects);
             break;
         }
-        dr_json_put(&subjects, name, json_true());
+        (void)dr_set_add_text(&subjects, name);
     }
     return subjects;
 }
@@ -37,25 +38,23 @@ static json_t *subjects_of(const json_t *details, const char *key)
 /* Replaces `placeholder` in the advice with the first of the subjects, and names some others. */
 static void fill_in(struct dr_finding *f, const char *placeholder, const char *key)
 {
-    DR_AUTO(json) json_t *subjects = subjects_of(f->details, key);
+    DR_AUTO(set) struct dr_set subjects = subjects_of(f->details, key);
     DR_AUTO(str) struct dr_str text = {0};
-    void *next = json_object_iter(subjects);
     const char *rest = f->advice;
-    if (next == NULL || strstr(rest, placeholder) == NULL) {
+    if (subjects.count == 0 || strstr(rest, placeholder) == NULL) {
         return;
     }
     for (const char *at; (at = strstr(rest, placeholder)) != NULL;
          rest = at + strlen(placeholder)) {
-        dr_str_addf(&text, "%.*s%s", (int)(at - rest), rest, json_object_iter_key(next));
+        dr_str_addf(&text, "%.*s%s", (int)(at - rest), rest, dr_set_key(&subjects, 0, NULL));
     }
     dr_str_add(&text, rest);
-    for (size_t i = 0; i < OTHERS_NAMED && (next = json_object_iter_next(subjects, next)) != NULL;
-         i++) {
+    for (size_t i = 0; i < OTHERS_NAMED && i + 1 < subjects.count; i++) {
         dr_str_addf(&text, "%s %s %s", i == 0 ? "; do the same for" : ",", key,
-                    json_object_iter_key(next));
+                    dr_set_key(&subjects, i + 1, NULL));
     }
-    if (json_object_size(subjects) > 1 + OTHERS_NAMED) {
-        dr_str_addf(&text, " and %zu more", json_object_size(subjects) - 1 - OTHERS_NAMED);
+    if (subjects.count > 1 + OTHERS_NAMED) {
+        dr_str_addf(&text, " and %zu more", subjects.count - 1 - OTHERS_NAMED);
     }
     if (text.len < sizeof f->advice) { /* a command that is cut short could name something else */
         dr_copy_text(f->advice, sizeof f->advice, dr_str_text(&text));

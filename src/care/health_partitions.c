@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds partitions that an interrupted operation has detached and not dropped. Any thread. */
 #include "base/json_build.h"
+#include "base/set.h"
 #include "care/health_private.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -9,13 +10,13 @@
 
 struct search {
     struct dr_queue *queue;
-    json_t *asked; /* URLs as keys */
+    struct dr_set asked; /* URLs */
     json_t *found;
 };
 
 static void dr_auto_search(struct search *s)
 {
-    json_decref(s->asked);
+    dr_set_fini(&s->asked);
     json_decref(s->found);
 }
 
@@ -33,7 +34,7 @@ static void ask_store(struct search *s, const struct dr_op *op)
         "table_name LIKE 'drover!_detached!_%' ESCAPE '!' ORDER BY 1 LIMIT 100";
     struct dr_sqldb *db = NULL;
     struct dr_err why = {0};
-    dr_json_put(&s->asked, op->store_url, json_true());
+    (void)dr_set_add_text(&s->asked, op->store_url);
     enum dr_code rc = dr_sqldb_open(op->store_url, &db, &why);
     if (rc == DR_OK) {
         rc = dr_sqldb_query(db, sql, NULL, 0, take_table, &s->found, &why);
@@ -51,7 +52,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
     char holder[DR_NAME_BYTES];
     DR_AUTO(json) json_t *job = NULL;
     if (op->started_at == 0 || op->status == DR_O_DONE || op->status == DR_O_ROLLED_BACK ||
-        op->is_archive_expired || json_object_get(s->asked, op->store_url) != NULL ||
+        op->is_archive_expired || dr_set_has_text(&s->asked, op->store_url) ||
         (op->status == DR_O_RUNNING &&
          dr_queue_is_attended(s->queue, op->id, holder, sizeof holder))) {
         return DR_OK;
@@ -66,7 +67,7 @@ static enum dr_code look_at_op(void *arg, const struct dr_op *op, struct dr_err 
 enum dr_code dr_findings_of_partitions(struct dr_queue *q, struct dr_health_report *r,
                                        struct dr_err *err)
 {
-    DR_AUTO(search) struct search s = {q, json_object(), json_array()};
+    DR_AUTO(search) struct search s = {q, {0}, json_array()};
     DR_TRY(dr_each_unsettled_op(q, look_at_op, &s, err));
     return dr_finding_add(r, "detached_partitions", false, json_array_size(s.found),
                           json_incref(s.found),

@@ -29,7 +29,7 @@ struct segments {
     char first_damage[512];
     struct dr_err locked;           /* why only checksums can be checked, or DR_OK */
     json_t *list;                   /* archive list --json */
-    json_t *uids;                   /* as keys: those of the queue */
+    struct dr_set *uids;            /* those of the queue */
     const struct dr_census *census; /* or NULL */
     const json_t *unreachable;      /* the census's, or NULL */
     json_t *checked;                /* DR_DOCUMENT_ARCHIVE_CHECK, or NULL */
@@ -201,7 +201,7 @@ static enum dr_code list_op(void *arg, const struct dr_op *op, struct dr_err *er
     struct segments *all = arg;
     struct segments s = {.c = all->c};
     if (op->uid[0] != '\0') {
-        (void)json_object_set_new(all->uids, op->uid, json_true());
+        (void)dr_set_add_text(all->uids, op->uid);
     }
     if (op->is_irreversible || op->is_archive_expired ||
         json_object_get(all->unreachable, op->origin.archive_url) != NULL) {
@@ -299,8 +299,8 @@ enum dr_code dr_cli_archive_list(struct dr_cli *c, int *exit_out, struct dr_err 
                      "RECORDS", "KEPT UNTIL");
     }
     DR_AUTO(json) json_t *list = all.list;
-    DR_AUTO(json) json_t *uids = json_object();
-    all.uids = uids;
+    DR_AUTO(set) struct dr_set uids = {0};
+    all.uids = &uids;
     DR_TRY(op.id != 0 ? list_op(&all, &op, err) : c->queue != NULL ? list_ops(&all, err) : DR_OK);
     if (has_bucket) {
         DR_TRY(list_bucket(&all, err));

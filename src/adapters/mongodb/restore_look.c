@@ -8,17 +8,18 @@
 
 #include "adapters/mongodb/number_private.h"
 #include "adapters/mongodb/restore_private.h"
+#include "base/set.h"
 
 enum {
     SPAN_ITEMS_MIN = 20,
     SPAN_SLACK = 2, /* a scan reads at most so many documents for each one that it looks for */
-    SLOTS = 16384,
 };
-_Static_assert(SLOTS >= 2 * MONGODB_RESTORE_ITEMS, "the table needs free slots");
 
 struct span {
     bson_iter_t first, last;
-    uint32_t slot[SLOTS]; /* by the hash of _id: 1 + a position among the open documents, or 0 */
+    /* Lists of the open documents, by the hash of _id. A link is a position plus 1, or 0. */
+    struct dr_set *latest;
+    uint32_t earlier[MONGODB_RESTORE_ITEMS];
     uint32_t read, found;
 };
 
@@ -42,24 +43,25 @@ static bool find_ends(const struct mongodb_restorer *r, const char *field, struc
            mongodb_canonical(bson_iter_type(&p->last));
 }
 
-static void fill_slots(const struct mongodb_restorer *r, struct span *p)
+static void index_documents(const struct mongodb_restorer *r, struct span *p)
 {
     bson_t doc;
     for (uint32_t k = 0; k < r->count; k++) {
         mongodb_restorer_document(r, k, &doc);
-        uint64_t at = mongodb_id_hash(&doc) % SLOTS;
-        while (p->slot[at] != 0) {
-            at = (at + 1) % SLOTS;
-        }
-        p->slot[at] = k + 1;
+        uint64_t *latest =
+            dr_set_put(p->latest, &(uint64_t){mongodb_id_hash(&doc)}, sizeof *latest);
+        p->earlier[k] = (uint32_t)*latest;
+        *latest = k + 1;
     }
 }
 
 static void note_document(struct mongodb_restorer *r, struct span *p, const bson_t *doc)
 {
     p->read++;
-    for (uint64_t at = mongodb_id_hash(doc) % SLOTS; p->slot[at] != 0; at = (at + 1) % SLOTS) {
-        uint32_t k = p->slot[at] - 1;
+    const uint64_t hash = mongodb_id_hash(doc);
+    for (uint64_t at = dr_set_get(p->latest, &hash, sizeof hash); at != 0;
+         at = p->earlier[at - 1]) {
+        const uint64_t k = at - 1;
         if (r->seen[k] != MONGODB_SEEN_SAME && r->item[k].value_len == doc->len &&
             memcmp(r->item[k].value, bson_get_data(doc), doc->len) == 0) {
             r->seen[k] = MONGODB_SEEN_SAME;
@@ -99,11 +101,12 @@ static enum dr_code scan_span(struct mongodb_restorer *r, struct dr_err *err)
         r->s->scattered_epoch == c->epoch) {
         return DR_OK;
     }
-    struct span p = {0}; /* the heap would not align its iterators */
+    DR_AUTO(set) struct dr_set latest = {0};
+    struct span p = {.latest = &latest}; /* the heap would not align its iterators */
     if (!find_ends(r, field, &p)) {
         return DR_OK;
     }
-    fill_slots(r, &p);
+    index_documents(r, &p);
     return scan(r, field, &p, err);
 }
 

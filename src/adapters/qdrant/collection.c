@@ -8,6 +8,7 @@
 
 #include "adapters/qdrant/qdrant_private.h"
 #include "base/json_build.h"
+#include "base/set.h"
 
 enum { BATCH_POINTS_MAX = 10000, QUEUED_UPDATES_MAX = 100, HEALTH_VALID_MS = 1000 };
 
@@ -16,16 +17,15 @@ static const char *const shard_lists[] = {"local_shards", "remote_shards"};
 /* The keys are taken from the text, where 7 and "7" differ even above 2^63. */
 static json_t *list_keys(struct dr_json_span cluster)
 {
-    DR_AUTO(json) json_t *seen = json_object();
+    DR_AUTO(set) struct dr_set seen = {0};
     json_t *keys = json_array();
     for (size_t i = 0; i < sizeof shard_lists / sizeof shard_lists[0]; i++) {
         struct dr_json_span shards = dr_json_scan_member(cluster, shard_lists[i]), shard;
         while (keys != NULL && dr_json_scan_next(&shards, NULL, &shard)) {
             const struct dr_json_span key = dr_json_scan_member(shard, "shard_key");
             if (key.at != NULL && !dr_json_span_is(key, "null") &&
-                json_object_getn(seen, key.at, key.len) == NULL) {
-                const bool is_noted = json_object_setn_new(seen, key.at, key.len, json_true()) == 0;
-                dr_json_push(&keys, is_noted ? json_stringn(key.at, key.len) : NULL);
+                dr_set_add(&seen, key.at, key.len)) {
+                dr_json_push(&keys, json_stringn(key.at, key.len));
             }
         }
     }

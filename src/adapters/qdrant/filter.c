@@ -14,7 +14,7 @@ static const char clauses[] = "must, should, must_not, min_should";
 struct walk {
     const char *path;
     const char *prefix; /* of the keys, inside a nested condition */
-    json_t *fields;
+    struct dr_set *fields;
     struct dr_err *err;
 };
 
@@ -63,9 +63,10 @@ static enum dr_code note_field(const struct walk *w, const json_t *holder)
                        w->path);
     }
     DR_AUTO(free) char *whole = dr_asprintf("%s%s", w->prefix, key);
-    const bool is_noted =
-        w->fields == NULL || json_object_set_new(w->fields, whole, json_true()) == 0;
-    return is_noted ? DR_OK : dr_fail_text(w->err);
+    if (w->fields != NULL) {
+        (void)dr_set_add_text(w->fields, whole);
+    }
+    return DR_OK;
 }
 
 static enum dr_code check_match(const struct walk *w, const json_t *match)
@@ -174,7 +175,7 @@ static enum dr_code check_filter(const struct walk *w, const json_t *filter)
     return check_list(w, "conditions", dr_json_get_present(some, "conditions"));
 }
 
-enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, json_t *fields,
+enum dr_code dr_qdrant_filter_check(const json_t *filter, const char *path, struct dr_set *fields,
                                     struct dr_err *err)
 {
     return check_filter(&(struct walk){path, "", fields, err}, filter);

@@ -45,13 +45,12 @@ static enum dr_code count_chunks(const struct survey *s, struct dr_collection *c
 static enum dr_code list_unindexed(const struct survey *s, const json_t *filter, json_t **out,
                                    struct dr_err *err)
 {
-    const json_t *indexes = json_object_get(s->today.info, "payload_schema"), *ignored = NULL;
-    const char *field = NULL;
-    DR_AUTO(json) json_t *fields = json_object();
-    enum dr_code rc = dr_qdrant_filter_check(filter, "filter", fields, err);
+    const json_t *indexes = json_object_get(s->today.info, "payload_schema");
+    DR_AUTO(set) struct dr_set fields = {0};
+    enum dr_code rc = dr_qdrant_filter_check(filter, "filter", &fields, err);
     *out = json_array();
-    json_object_foreach(fields, field, ignored)
-    {
+    for (size_t i = 0; i < fields.count; i++) {
+        const char *field = dr_set_key(&fields, i, NULL);
         if (json_object_get(indexes, field) == NULL) {
             dr_json_push(out, json_string(field));
         }

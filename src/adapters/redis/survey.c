@@ -8,6 +8,8 @@
 
 #include "adapters/redis/redis_private.h"
 #include "base/json_build.h"
+#include "base/json_write.h"
+#include "base/set.h"
 #include "base/words.h"
 
 enum { MARKED_MAX = 100000, MARKED_PAGES_MAX = 100000 };
@@ -20,7 +22,7 @@ struct facts {
     json_t *job;
     json_t *unreadable; /* marked names that are not text */
     bool lacks_info;
-    json_t *marked; /* an object used as a set */
+    struct dr_set marked;
     json_t *down;
     json_t *slots;
     json_t *census; /* or NULL */
@@ -38,7 +40,6 @@ static enum dr_code read_wishes(const char *spec, struct facts *f, struct dr_err
     f->wants_marked = dr_json_get_flag(job, "marked");
     f->marked_set = dr_strdup(set == NULL ? REDIS_MARKED_SET : set);
     f->has_scan = true;
-    f->marked = json_object();
     f->down = json_array();
     f->slots = json_object();
     f->unreadable = json_array();
@@ -81,12 +82,12 @@ static enum dr_code add_marked(struct redis_store *s, struct facts *f, const red
                                struct dr_err *err)
 {
     if (member->type != REDIS_REPLY_STRING ||
-        json_object_size(f->marked) + json_array_size(f->unreadable) >= MARKED_MAX) {
+        f->marked.count + json_array_size(f->unreadable) >= MARKED_MAX) {
         return dr_fail(err, DR_UNSUPPORTED, "%s: expected at most %d names", f->marked_set,
                        MARKED_MAX);
     }
-    if (strlen(member->str) == member->len &&
-        json_object_set_new(f->marked, member->str, json_true()) == 0) {
+    if (strlen(member->str) == member->len && dr_is_utf8(member->str, member->len)) {
+        (void)dr_set_add_text(&f->marked, member->str);
         return DR_OK;
     }
     return dr_json_add(f->unreadable, json_string(redis_printable(s->scratch, member)), err);
@@ -171,17 +172,13 @@ static enum dr_code survey_node(struct redis_store *s, uint16_t index, struct fa
 /* The set's members in order: SSCAN gives them in any. */
 static json_t *list_marked(const struct facts *f, struct dr_arena *a)
 {
-    size_t count = 0;
-    const char *name = NULL;
-    json_t *unused = NULL;
+    const size_t count = f->marked.count;
     json_t *list = json_array();
-    const char **names = dr_arena_alloc(a, (json_object_size(f->marked) + 1) * sizeof *names);
-    json_object_foreach(f->marked, name, unused)
-    {
-        names[count++] = name;
+    const char **names = dr_arena_alloc(a, (f->marked.count + 1) * sizeof *names);
+    for (size_t i = 0; i < count; i++) {
+        names[i] = dr_set_key(&f->marked, i, NULL);
     }
     qsort(names, count, sizeof *names, dr_compare_texts);
-    (void)unused;
     for (size_t i = 0; i < count; i++) {
         dr_json_push(&list, json_string(names[i]));
     }
@@ -295,7 +292,7 @@ enum dr_code redis_survey_spec(void *impl, const char *spec, struct dr_survey *s
     json_decref(f.census);
     json_decref(f.job);
     json_decref(f.unreadable);
-    json_decref(f.marked);
+    dr_set_fini(&f.marked);
     json_decref(f.down);
     json_decref(f.slots);
     dr_free(f.marked_set);

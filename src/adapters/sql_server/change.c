@@ -4,26 +4,12 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "adapters/sql_server/sql_private.h"
 
 enum { CHANGE_BLOCK_BYTES = 64 * 1024 };
 
 /* ---- items by their keys ---- */
-
-/* The slot that has the key's first item, or else the free one where it belongs. */
-static uint64_t *find_slot(const struct sql_store_change *c, const void *key, size_t len)
-{
-    for (uint64_t i = XXH3_64bits(key, len);; i++) {
-        uint64_t *slot = &c->slot[i & (c->slot_count - 1)];
-        const struct dr_item *item = *slot == 0 ? NULL : &c->batch->item[*slot - 1];
-        if (item == NULL ||
-            (item->key_len == len && (len == 0 || memcmp(item->key, key, len) == 0))) {
-            return slot;
-        }
-    }
-}
 
 static int order_items(const void *a, const void *b, void *arg)
 {
@@ -41,14 +27,10 @@ void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
     c->sorted = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->sorted);
     c->state = dr_arena_alloc(c->arena, (b->count + 1) * sizeof *c->state);
     c->is_double = dr_arena_alloc(c->arena, b->count + 1);
-    for (c->slot_count = 1; c->slot_count <= 2 * b->count;) {
-        c->slot_count *= 2;
-    }
-    c->slot = dr_arena_alloc(c->arena, c->slot_count * sizeof *c->slot);
-    memset(c->slot, 0, c->slot_count * sizeof *c->slot);
+    dr_set_fini(&c->keys);
     DR_AUTO(free) uint64_t *first = dr_malloc((b->count + 1) * sizeof *first);
     for (uint64_t i = 0; i < b->count; i++) {
-        uint64_t *slot = find_slot(c, b->item[i].key, b->item[i].key_len);
+        uint64_t *slot = dr_set_put(&c->keys, b->item[i].key, b->item[i].key_len);
         c->sorted[i] = i;
         c->state[i] = SQL_STORE_ABSENT;
         c->is_double[i] = *slot != 0;
@@ -64,7 +46,7 @@ void sql_store_change_sort(struct sql_store_change *c, const struct dr_batch *b)
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
                          uint64_t *at_out)
 {
-    const uint64_t slot = *find_slot(c, key, len);
+    const uint64_t slot = dr_set_get(&c->keys, key, len);
     *at_out = slot == 0 ? 0 : slot - 1;
     return slot != 0;
 }
@@ -122,6 +104,7 @@ void sql_store_change_fini(struct sql_store_change *c)
 {
     dr_str_fini(&c->text);
     dr_str_fini(&c->key_text);
+    dr_set_fini(&c->keys);
     dr_arena_destroy(c->arena);
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "base/clock.h"
+#include "base/set.h"
 #include "base/str.h"
 #include "sql/db/script.h"
 #include "sql/legal/legal.h"
@@ -366,7 +367,7 @@ struct sql_store_change {
     struct sql_store_table *table;
     struct dr_value *key;        /* key_count values of each item */
     uint64_t *sorted;            /* the items, with each double after the first of its key */
-    uint64_t *slot, slot_count;  /* a hash table of the keys: an item's number plus 1, or 0 */
+    struct dr_set keys;          /* each with the number of its first item, plus 1 */
     enum sql_store_state *state; /* of each item */
     bool *is_double;             /* the same key stands earlier in the batch */
     struct dr_str text;

@@ -7,56 +7,25 @@
 
 #include "adapters/sqlite/sqlite_private.h"
 
-/* 32 MiB. A full set starts again: identical rows seldom lie half a million rows apart. */
-enum { SLOTS_MAX = 1 << 20, SLOTS_MIN = 1 << 10 };
+/* 21 MiB. A full set starts again: identical rows seldom lie half a million rows apart. */
+enum { ROWS_MAX = 1 << 19 };
 
 struct copies {
-    uint64_t hash;           /* of the values; 0: the slot is free */
     int64_t lowest, highest; /* rowids; a frame that comes again lies between them */
     uint32_t count;
     uint32_t in_batch;
 };
 
-struct sqlite_old_twins {
-    uint64_t range; /* whose frames were seen */
-    size_t used, room;
-    struct copies slot[];
-};
-
-static struct copies *find_slot(struct sqlite_old_twins *t, uint64_t hash)
-{
-    size_t at = (size_t)hash & (t->room - 1);
-    while (t->slot[at].hash != 0 && t->slot[at].hash != hash) {
-        at = (at + 1) & (t->room - 1);
-    }
-    return &t->slot[at];
-}
-
-static void make_room(struct sqlite_node *n, const struct dr_range *r, size_t more)
+static void make_room(struct sqlite_old_twins *t, const struct dr_range *r, size_t more)
 {
     const char *spec = r->spec == NULL ? "" : r->spec;
     const uint64_t range =
         XXH3_64bits_withSeed(spec, strlen(spec), XXH3_64bits(r->collection, strlen(r->collection)));
-    struct sqlite_old_twins *old = n->old_twins;
-    const bool is_kept = old != NULL && old->range == range && 2 * (old->used + more) <= SLOTS_MAX;
-    size_t room = SLOTS_MIN;
-    while (room < 2 * (more + (is_kept ? old->used : 0))) {
-        room *= 2;
+    if (t->range != range || t->hashes.count + more > ROWS_MAX) {
+        dr_set_fini(&t->hashes);
     }
-    if (is_kept && room <= old->room) {
-        return;
-    }
-    struct sqlite_old_twins *t = dr_calloc(1, sizeof *t + room * sizeof t->slot[0]);
     t->range = range;
-    t->room = room;
-    t->used = is_kept ? old->used : 0;
-    for (size_t i = 0; is_kept && i < old->room; i++) {
-        if (old->slot[i].hash != 0) {
-            *find_slot(t, old->slot[i].hash) = old->slot[i];
-        }
-    }
-    dr_free(old);
-    n->old_twins = t;
+    t->copies = dr_realloc(t->copies, (t->hashes.count + more + 1) * sizeof *t->copies);
 }
 
 static int64_t rowid_of(const struct dr_sql_batch *b, uint64_t i)
@@ -76,12 +45,11 @@ static void count_copies(struct sqlite_old_twins *t, const struct dr_sql_batch *
         }
         dr_str_clear(&text);
         dr_values_encode(b->row[i].value, b->shape.column_count - 1, &text);
-        const uint64_t hash = XXH3_64bits(text.data, text.len) | UINT64_C(1) << 63;
-        of[i] = find_slot(t, hash);
-        if (of[i]->hash == 0) {
-            *of[i] = (struct copies){.hash = hash, .lowest = INT64_MAX, .highest = INT64_MIN};
-            t->used++;
+        const uint64_t hash = XXH3_64bits(text.data, text.len);
+        if (dr_set_add(&t->hashes, &hash, sizeof hash)) {
+            t->copies[t->hashes.count - 1] = (struct copies){INT64_MAX, INT64_MIN, 0, 0};
         }
+        of[i] = &t->copies[dr_set_find(&t->hashes, &hash, sizeof hash)];
         of[i]->in_batch = 0;
     }
     for (uint64_t i = 0; i < b->batch->count; i++) {
@@ -121,8 +89,8 @@ enum dr_code sqlite_guess_twins(struct sqlite_node *n, const struct sqlite_open_
 {
     bool has_gaps = false;
     DR_AUTO(free) struct copies **of = dr_calloc(b->batch->count + 1, sizeof(struct copies *));
-    make_room(n, b->range, b->batch->count);
-    count_copies(n->old_twins, b, of);
+    make_room(&n->old_twins, b->range, b->batch->count);
+    count_copies(&n->old_twins, b, of);
     if (t->rowid != NULL && dr_sql_batch_mode(b) != DR_RESTORE_COMPARE) {
         DR_TRY(are_gaps(n, t, b, &has_gaps, err));
     }

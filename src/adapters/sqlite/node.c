@@ -102,7 +102,8 @@ void sqlite_node_destroy(struct sqlite_node *n)
 {
     if (n != NULL) {
         disconnect(n);
-        dr_free(n->old_twins);
+        dr_set_fini(&n->old_twins.hashes);
+        dr_free(n->old_twins.copies);
         dr_key_list_fini(&n->keys);
         dr_free(n->name);
         dr_free(n->path);

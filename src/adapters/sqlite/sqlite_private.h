@@ -2,6 +2,7 @@
 /* What the files of adapters/sqlite share: connections, facts of a table, statements and rows. */
 #pragma once
 
+#include "base/set.h"
 #include "base/sqlite.h"
 #include "base/str.h"
 #include "sql/db/script.h"
@@ -93,12 +94,16 @@ struct sqlite_node {
     uint64_t mark;
     uint64_t mark_writes;
     int64_t mark_version;
-    struct dr_sql_loader *loader;       /* NULL until it is needed */
-    struct sqlite_old_twins *old_twins; /* see format_1_twins.c */
-    struct dr_key_list keys;            /* of a listed walk */
-    struct sqlite_twins *twins;         /* see twins.c */
-    struct dr_sqldb_refusal refusal;    /* see driver.c */
-    struct dr_legal_holds *holds;       /* NULL until there are any */
+    struct dr_sql_loader *loader; /* NULL until it is needed */
+    struct sqlite_old_twins {
+        uint64_t range;              /* whose frames were seen */
+        struct dr_set hashes;        /* of the values */
+        struct copies *copies;       /* by the index of the hash */
+    } old_twins;                     /* see format_1_twins.c */
+    struct dr_key_list keys;         /* of a listed walk */
+    struct sqlite_twins *twins;      /* see twins.c */
+    struct dr_sqldb_refusal refusal; /* see driver.c */
+    struct dr_legal_holds *holds;    /* NULL until there are any */
 };
 
 struct sqlite_store {

@@ -12,11 +12,10 @@
 
 #include "base/array.h"
 
-enum { WINDOW_DOUBTS = 400 * 1000, SLOTS_MIN = 1024 };
+enum { WINDOW_DOUBTS = 400 * 1000 };
 
 /* The identical items of one frame. */
 struct rows_doubt {
-    uint64_t identity;
     uint64_t frame, next_frame; /* the next one that has it, or 0 */
     uint32_t earlier;           /* the same identity in an earlier frame: its index plus 1, or 0 */
     uint32_t given;
@@ -53,7 +52,7 @@ enum rows_fate rows_fate_of(const struct dr_rows *r, const struct rows_cursor *c
 void rows_doubts_fini(struct rows_doubts *d)
 {
     dr_free(d->at);
-    dr_free(d->slot);
+    dr_set_fini(&d->latest);
     rows_scratch_fini(&d->scratch);
     *d = (struct rows_doubts){0};
 }
@@ -85,40 +84,10 @@ static uint64_t identify(const struct rows_form *form, const struct dr_archive_i
     return table ^ rows_hash(s->key.data, s->key.len);
 }
 
-/* It holds the latest doubt with this identity, or is free. */
-static uint32_t *find_slot(const struct rows_doubts *d, uint64_t identity)
-{
-    for (size_t i = (size_t)(identity >> 32);; i++) {
-        uint32_t *slot = &d->slot[i & (d->slot_count - 1)];
-        if (*slot == 0 || d->at[*slot - 1].identity == identity) {
-            return slot;
-        }
-    }
-}
-
-static bool make_room(struct rows_doubts *d)
-{
-    if (2 * d->count >= d->slot_count) {
-        const size_t count = d->slot_count == 0 ? SLOTS_MIN : 2 * d->slot_count;
-        uint32_t *slot = dr_try_calloc(count, sizeof *slot);
-        if (slot == NULL) {
-            return false;
-        }
-        dr_free(d->slot);
-        d->slot = slot;
-        d->slot_count = count;
-        for (size_t i = 0; i < d->count; i++) {
-            *find_slot(d, d->at[i].identity) = (uint32_t)i + 1;
-        }
-    }
-    DR_ARRAY_GROW(d->at, d->count, d->room);
-    return true;
-}
-
 /* The latest doubt with this identity up to `frame`, or NULL. */
 static struct rows_doubt *find_doubt(const struct rows_doubts *d, uint64_t identity, uint64_t frame)
 {
-    uint32_t at = d->count == 0 ? 0 : *find_slot(d, identity);
+    uint64_t at = dr_set_get(&d->latest, &identity, sizeof identity);
     while (at != 0 && d->at[at - 1].frame > frame) {
         at = d->at[at - 1].earlier;
     }
@@ -142,16 +111,16 @@ static void note_return(struct rows_doubts *d, uint64_t identity, uint64_t frame
 static bool note_doubt(struct rows_doubts *d, uint64_t identity, uint64_t frame, uint32_t twins,
                        const struct dr_archive_item *item, bool is_in_doubt)
 {
-    if (!make_room(d)) {
+    uint64_t *latest = dr_set_try_put(&d->latest, &identity, sizeof identity);
+    if (latest == NULL) {
         return false;
     }
-    uint32_t *slot = find_slot(d, identity);
-    if (*slot == 0 || d->at[*slot - 1].frame != frame) {
-        d->at[d->count++] =
-            (struct rows_doubt){.identity = identity, .frame = frame, .earlier = *slot};
-        *slot = (uint32_t)d->count;
+    DR_ARRAY_GROW(d->at, d->count, d->room);
+    if (*latest == 0 || d->at[*latest - 1].frame != frame) {
+        d->at[d->count++] = (struct rows_doubt){.frame = frame, .earlier = (uint32_t)*latest};
+        *latest = d->count;
     }
-    struct rows_doubt *doubt = &d->at[*slot - 1];
+    struct rows_doubt *doubt = &d->at[*latest - 1];
     const bool opens = is_in_doubt && item->guess != DR_ARCHIVE_DELETED && !doubt->is_open;
     doubt->is_open = doubt->is_open || opens;
     d->open_count += opens;

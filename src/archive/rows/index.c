@@ -176,7 +176,7 @@ uint64_t rows_index_run(const struct rows_index *index, size_t i, uint64_t *hash
 bool rows_index_may_hold(const struct rows_index *index, uint64_t form_hash,
                          const struct rows_keys *keys)
 {
-    for (size_t i = 0; index->word_count > 0 && i < keys->count; i++) {
+    for (size_t i = 0; index->word_count > 0 && i < keys->set.count; i++) {
         size_t at = 0;
         const uint64_t bits = place_key(keys->at[i].hash ^ form_hash, index->word_count, &at);
         if ((dr_get_le(index->word + at, WORD_BYTES) & bits) == bits) {

@@ -276,7 +276,7 @@ static enum dr_code create_state(const struct rows_form *form, const json_t *fil
     struct rows_keys unused = {0};
     enum dr_code rc =
         form->decoder->create(filter, m->needs_key ? &unused : m->keys, &m->state, err);
-    m->has_hints = m->needs_key || m->keys->count > 0;
+    m->has_hints = m->needs_key || m->keys->set.count > 0;
     rows_keys_fini(&unused);
     return rc;
 }

@@ -338,7 +338,7 @@ void dr_rows_close(struct dr_rows *r)
     }
     rows_walk_destroy(r);
     rows_doubts_fini(&r->doubts);
-    rows_keys_fini(&r->bad_items);
+    dr_set_fini(&r->bad_items);
     rows_cursor_fini(&r->cursor);
     rows_cursor_fini(&r->side);
     dr_arena_destroy(r->tables.arena);

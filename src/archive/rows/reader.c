@@ -236,14 +236,13 @@ static enum dr_code note_bad_item(struct dr_rows *r, struct dr_err *err)
     const struct dr_archived_position *at = &r->walk->row.position;
     const uint64_t place[] = {(uint64_t)at->step_id, at->frame, at->item};
     dr_err_clear(err);
-    if (rows_keys_find(&r->bad_items, place, sizeof place) != NULL) {
+    if (dr_set_has(&r->bad_items, place, sizeof place)) {
         return DR_OK;
     }
     r->gaps.damaged_items++;
-    return r->bad_items.count >= ROWS_BAD_ITEMS_MAX ||
-                   rows_keys_add(&r->bad_items, place, sizeof place)
+    return r->bad_items.count >= ROWS_BAD_ITEMS_MAX
                ? DR_OK
-               : dr_fail_nomem(err);
+               : dr_set_try_add(&r->bad_items, place, sizeof place, err);
 }
 
 /* Sets row.is_uncertain too. Format 1 says for the whole archive that it has no outcomes. */

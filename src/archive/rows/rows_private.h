@@ -4,6 +4,7 @@
 
 #include "archive/rows/decoder_private.h"
 #include "archive/rows/typed_private.h"
+#include "base/set.h"
 #include "data/filter.h"
 
 enum { ROWS_ARENA_BYTES = 64 * 1024, ROWS_BAD_ITEMS_MAX = 100000 };
@@ -12,7 +13,6 @@ enum { ROWS_ARENA_BYTES = 64 * 1024, ROWS_BAD_ITEMS_MAX = 100000 };
 
 struct rows_key {
     uint64_t hash;
-    size_t from, bytes;
     bool is_found;
 };
 /* A typed key may mean this canonical one. */
@@ -20,11 +20,9 @@ struct rows_meaning {
     uint32_t typed, key;
 };
 struct rows_keys { /* zeroed it is empty */
-    struct rows_key *at;
-    size_t count, room;
-    uint32_t *slot; /* an index into `at` plus 1, or 0 */
-    size_t slot_count;
-    struct dr_str bytes;
+    struct dr_set set;
+    struct rows_key *at; /* by the index in the set */
+    size_t room;
     uint32_t typed; /* the number, from 1, of the typed key whose meanings are being added, or 0 */
     struct rows_meaning *meaning;
     size_t meaning_count, meaning_room;
@@ -267,8 +265,7 @@ struct rows_doubts {                /* zeroed it is empty */
     struct rows_doubt *at;
     size_t count, room, open_count;
     uint64_t last_change; /* the last frame that added or settled one */
-    uint32_t *slot;
-    size_t slot_count;
+    struct dr_set latest; /* by identity: the index of its latest doubt, plus 1 */
     struct rows_scratch scratch;
 };
 
@@ -283,7 +280,7 @@ struct dr_rows {
     size_t segment_count;
     struct rows_tables tables;
     struct dr_rows_gaps gaps;
-    struct rows_keys bad_items; /* positions that the gaps count, up to ROWS_BAD_ITEMS_MAX */
+    struct dr_set bad_items; /* positions that the gaps count, up to ROWS_BAD_ITEMS_MAX */
     struct rows_cursor cursor;
     struct rows_cursor side; /* for parts and doubts, while the cursor's frame stays valid */
     struct rows_doubts doubts;

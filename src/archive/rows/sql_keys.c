@@ -12,7 +12,7 @@ enum { KEY_PARTS_MAX = 32, MEANINGS_MAX = 4096, HINTS_MAX = 10000 };
 
 /* The canonical bytes that one column of a key may have. */
 struct choices {
-    struct rows_keys of[KEY_PARTS_MAX];
+    struct dr_set of[KEY_PARTS_MAX];
     uint32_t parts;
     bool has_failed;
 };
@@ -20,7 +20,7 @@ struct choices {
 static void choices_fini(struct choices *c)
 {
     for (uint32_t i = 0; i < c->parts; i++) {
-        rows_keys_fini(&c->of[i]);
+        dr_set_fini(&c->of[i]);
     }
 }
 
@@ -37,7 +37,8 @@ static void add_choices(struct choices *c, uint32_t part, const struct rows_rule
         }
         dr_str_clear(&key);
         rows_typed_add_key(&literal->meaning[i], &key);
-        c->has_failed = c->has_failed || !rows_keys_add(&c->of[part], key.data, key.len);
+        c->has_failed =
+            c->has_failed || dr_set_try_add(&c->of[part], key.data, key.len, NULL) != DR_OK;
     }
 }
 
@@ -60,9 +61,10 @@ static enum dr_code add_combinations(const struct choices *c, size_t count, stru
         size_t rest = n;
         dr_str_clear(&key);
         for (uint32_t i = 0; i < c->parts && c->of[i].count > 0; i++) {
-            const struct rows_key *part = &c->of[i].at[rest % c->of[i].count];
+            size_t bytes = 0;
+            const char *part = dr_set_key(&c->of[i], rest % c->of[i].count, &bytes);
             rest /= c->of[i].count;
-            dr_str_addn(&key, c->of[i].bytes.data + part->from, part->bytes);
+            dr_str_addn(&key, part, bytes);
         }
         has_failed = !rows_keys_add(keys, key.data, key.len);
     }

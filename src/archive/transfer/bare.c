@@ -103,7 +103,7 @@ enum dr_code dr_bare_identify_remote(struct dr_archive_location *place, bool *is
 struct gathering {
     struct dr_bare_archives *list;
     size_t room;
-    const json_t *known;
+    const struct dr_set *known;
 };
 
 static enum dr_code add_remote(void *arg, const struct dr_archive_location *found,
@@ -112,7 +112,7 @@ static enum dr_code add_remote(void *arg, const struct dr_archive_location *foun
     struct gathering *g = arg;
     struct dr_archive_location place = *found;
     bool is_archive = false;
-    if (json_object_get(g->known, place.op_uid) != NULL) {
+    if (dr_set_has_text(g->known, place.op_uid)) {
         return DR_OK;
     }
     DR_TRY(dr_bare_identify_remote(&place, &is_archive, err));
@@ -133,7 +133,7 @@ static int compare_places(const void *a, const void *b)
 }
 
 static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url,
-                                  const json_t *known, struct dr_err *err)
+                                  const struct dr_set *known, struct dr_err *err)
 {
     DR_TRY(dr_remote_each_folder(url, add_remote, &(struct gathering){list, 0, known}, err));
     if (list->count == 0) {
@@ -143,7 +143,7 @@ static enum dr_code search_bucket(struct dr_bare_archives *list, const char *url
     return DR_OK;
 }
 
-enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
+enum dr_code dr_bare_archives_find_others(const char *url, const struct dr_set *known,
                                           struct dr_bare_archives *out, struct dr_err *err)
 {
     *out = (struct dr_bare_archives){.arena = dr_arena_create(ARENA_BLOCK_BYTES)};

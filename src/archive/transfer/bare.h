@@ -3,6 +3,7 @@
 #pragma once
 
 #include "archive/manifest.h"
+#include "base/set.h"
 
 struct dr_bare_archives { /* zeroed it is empty */
     /* By operation. The identity is that of the manifest, or else of the segments' headers. The
@@ -15,8 +16,8 @@ struct dr_bare_archives { /* zeroed it is empty */
  * DR_NOT_FOUND if it holds no archive. Release *out in any case. */
 DR_MUST enum dr_code dr_bare_archives_find(const char *path, struct dr_bare_archives *out,
                                            struct dr_err *err);
-/* The same in a bucket, without those whose uid is a key of `known`. */
-DR_MUST enum dr_code dr_bare_archives_find_others(const char *url, const json_t *known,
+/* The same in a bucket, without those whose uid is in `known`. */
+DR_MUST enum dr_code dr_bare_archives_find_others(const char *url, const struct dr_set *known,
                                                   struct dr_bare_archives *out, struct dr_err *err);
 /* Completes a place from dr_remote_each_folder. */
 DR_MUST enum dr_code dr_bare_identify_remote(struct dr_archive_location *place,

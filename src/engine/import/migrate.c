@@ -9,6 +9,7 @@
 #include "base/fault.h"
 #include "base/json_build.h"
 #include "base/named.h"
+#include "base/set.h"
 #include "engine/custody/custody.h"
 #include "engine/legal/legal_hold.h"
 #include "engine/operation/logins.h"
@@ -21,8 +22,8 @@
 struct stock {
     const struct dr_migration *migration;
     json_int_t operations, unfinished, archives;
-    json_t *replacements; /* URL with a password -> the same with *** */
-    json_t *needs_login;  /* a set of the latter */
+    json_t *replacements;       /* URL with a password -> the same with *** */
+    struct dr_set *needs_login; /* some of the latter */
 };
 
 /* A URL is stored as it is, and inside JSON. */
@@ -50,9 +51,10 @@ static bool compare(struct stock *s, const json_t *given, const json_t *hidden, 
     }
     if (json_is_string(given)) {
         const char *url = json_string_value(hidden);
-        return add_replacement(s, given, hidden) &&
-               (!is_needed || dr_named_check(url, NULL) == DR_OK ||
-                json_object_set_new(s->needs_login, url, json_true()) == 0);
+        if (is_needed && url != NULL && dr_named_check(url, NULL) != DR_OK) {
+            (void)dr_set_add_text(s->needs_login, url);
+        }
+        return add_replacement(s, given, hidden);
     }
     bool is_whole = true;
     for (size_t i = 0; is_whole && i < json_array_size(given); i++) {
@@ -124,12 +126,9 @@ static enum dr_code upload_archives(struct stock *s, struct dr_err *err)
 
 static json_t *result_json(const struct stock *s, const struct dr_queue_migration *moved)
 {
-    const char *url;
-    json_t *value;
     json_t *stores = json_array();
-    json_object_foreach(s->needs_login, url, value)
-    {
-        dr_json_push(&stores, json_string(url));
+    for (size_t i = 0; i < s->needs_login->count; i++) {
+        dr_json_push(&stores, json_string(dr_set_key(s->needs_login, i, NULL)));
     }
     return json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:o}", "operations", s->operations,
                      "unfinished", s->unfinished, "archives", s->archives, "number_shift",
@@ -163,8 +162,8 @@ static enum dr_code run_stages(struct stock *s, struct dr_queue_migration *moved
 enum dr_code dr_migrate(const struct dr_migration *m, json_t **out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *replacements = json_object();
-    DR_AUTO(json) json_t *needs_login = json_object();
-    struct stock s = {.migration = m, .replacements = replacements, .needs_login = needs_login};
+    DR_AUTO(set) struct dr_set needs_login = {0};
+    struct stock s = {.migration = m, .replacements = replacements, .needs_login = &needs_login};
     struct dr_queue_migration moved = {
         .by = m->by, .replacements = s.replacements, .is_dry_run = true};
     *out = NULL;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/set.h"
 #include "engine/look/look.h"
 #include "engine/request/slices.h"
 #include "store/parts.h"
@@ -138,7 +139,7 @@ struct walk {
     struct dr_sample *sample;
     const struct dr_prepared *prepared;
     struct dr_arena *arena;
-    json_t *walked; /* the names of the collections that have erase steps, as keys */
+    struct dr_set *walked; /* the names of the collections that have erase steps */
     bool has_temporary;
 };
 
@@ -162,9 +163,8 @@ static enum dr_code add_step(struct walk *w, const struct dr_plan_step *step, st
     dr_arena_reset(w->arena);
     DR_TRY(dr_erase_spec_parse(step->query, w->arena, &spec, err));
     struct dr_range range = spec.range;
-    if (json_object_get(w->walked, range.collection) == NULL) {
+    if (dr_set_add_text(w->walked, range.collection)) {
         (void)dr_sample_begin_table(w->sample, dr_plan_part_count(w->prepared->plan));
-        (void)json_object_set_new_nocheck(w->walked, range.collection, json_true());
     }
     if (w->has_temporary && range.access == DR_BY_INDEX) { /* the index may not exist yet */
         range.access = DR_BY_SCAN;
@@ -203,7 +203,7 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
         const struct dr_plan_part *part = dr_plan_part_at(plan, i);
         const struct dr_collection *c = part->surveyed;
         if (part->steps > 0 && c != NULL && c->chunk_count == 1 && !c->is_view &&
-            json_object_get(w->walked, part->collection) == NULL) {
+            !dr_set_has_text(w->walked, part->collection)) {
             const struct dr_range range = {.node = c->chunk[0].node,
                                            .collection = c->name,
                                            .access = DR_BY_SCAN,
@@ -222,8 +222,8 @@ static enum dr_code add_whole_tables(struct walk *w, struct dr_err *err)
 static enum dr_code add_plan(const struct dr_prepared *p, struct dr_sample *s, struct dr_err *err)
 {
     DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
-    DR_AUTO(json) json_t *walked = json_object();
-    struct walk w = {.sample = s, .prepared = p, .arena = arena, .walked = walked};
+    DR_AUTO(set) struct dr_set walked = {0};
+    struct walk w = {.sample = s, .prepared = p, .arena = arena, .walked = &walked};
     DR_TRY(add_steps(&w, err));
     return s->is_timed_out ? DR_OK : add_whole_tables(&w, err);
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/set.h"
 #include "engine/request/parse.h"
 
 enum { WHERE_BYTES = 512 };
@@ -26,7 +27,7 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
                        "to mean all of the database",
                        jr->path);
     }
-    DR_AUTO(json) json_t *seen = json_object();
+    DR_AUTO(set) struct dr_set seen = {0};
     *name_out = dr_arena_alloc(a, count * sizeof **name_out);
     for (size_t i = 0; i < count; i++) {
         char where[WHERE_BYTES];
@@ -37,10 +38,9 @@ enum dr_code dr_request_read_collections(struct dr_jr *jr, struct dr_arena *a,
         }
         DR_TRY(dr_request_check_name(where, name, err));
         DR_TRY(check != NULL ? check(where, name, err) : DR_OK);
-        if (json_object_get(seen, name) != NULL) {
+        if (!dr_set_add_text(&seen, name)) {
             return dr_fail(err, DR_INPUT, "%s: \"%s\" is named twice; name it once", where, name);
         }
-        DR_TRY(dr_json_set(seen, name, json_true(), err));
         (*name_out)[(*count_out)++] = dr_arena_strdup(a, name);
     }
     return DR_OK;

@@ -5,6 +5,7 @@
 
 #include "base/backoff.h"
 #include "base/json_build.h"
+#include "base/set.h"
 #include "engine/address/address.h"
 #include "engine/operation/steer.h"
 #include "engine/plan/reclaim.h"
@@ -28,7 +29,7 @@ struct preview {
     char *request;
     uint64_t steps;
     dr_mono_ms healthy_until;
-    json_t *compared; /* the names of collections, as keys */
+    struct dr_set compared; /* the names of collections */
     json_t *causes, *lines;
     json_t *lost; /* with parts: like dr_undo.lost, but also of the part at hand */
 };
@@ -107,9 +108,9 @@ static bool is_compared(struct preview *p, const struct dr_lease *l)
 {
     DR_AUTO(json) json_t *query = json_loads(l->query, 0, NULL);
     const char *name = dr_json_get_text(json_object_get(query, "range"), "collection");
-    bool is_known = name != NULL && json_object_get(p->compared, name) != NULL;
+    bool is_known = dr_set_has_text(&p->compared, name);
     if (l->mark.archive_frames > 0) {
-        (void)json_object_set_new(p->compared, name, json_true());
+        (void)dr_set_add_text(&p->compared, name);
     }
     return is_known;
 }
@@ -246,7 +247,7 @@ static void fini(struct preview *p)
     dr_free(p->request);
     json_decref(p->undo.restore.differences);
     json_decref(p->undo.restore.parents);
-    json_decref(p->compared);
+    dr_set_fini(&p->compared);
     json_decref(p->causes);
     json_decref(p->lines);
     json_decref(p->lost);
@@ -269,7 +270,7 @@ static enum dr_code try_child(struct preview *p, const struct dr_op *child, stru
     dr_session_close(&p->env.session);
     dr_layout_destroy(p->env.layout);
     dr_free(p->request);
-    (void)json_object_clear(p->compared);
+    dr_set_fini(&p->compared);
     p->env.layout = NULL;
     p->request = NULL;
     p->rollback = &r;
@@ -339,8 +340,7 @@ static enum dr_code try_all(struct preview *p, json_t **out, enum dr_error_sourc
 enum dr_code dr_rollback_preview(const struct dr_rollback *r, enum dr_restore_mode mode,
                                  json_t **out, enum dr_error_source *place_out, struct dr_err *err)
 {
-    struct preview p = {
-        .rollback = r, .compared = json_object(), .causes = json_object(), .lines = json_array()};
+    struct preview p = {.rollback = r, .causes = json_object(), .lines = json_array()};
     p.undo = (struct dr_undo){.restore = {.mode = mode, .fit = r->fit, .differences = json_array()},
                               .choice = r->choice,
                               .data_dir = dr_queue_data_dir(r->queue),

@@ -45,15 +45,15 @@ static void note_present(struct dr_step_run *run, bool is_attached)
     for (uint64_t i = 0; i < b->count; i++) {
         if (b->item[i].has_stayed) {
             dr_step_read_group(&b->item[i], is_attached, &key);
-            (void)json_object_setn_nocheck(run->present, dr_str_text(&key), key.len, json_true());
+            (void)dr_set_add(&run->present, dr_str_text(&key), key.len);
         }
     }
 }
 
 /* Notes the groups of those items of frame `n`, which is in the batch, that will stay out. `parted`
  * collects the owners of attached items: theirs decide whether another's are in the way. */
-static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached, json_t *parted,
-                              struct dr_err *err)
+static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attached,
+                              struct dr_set *parted, struct dr_err *err)
 {
     const struct dr_chosen_frame *erased = dr_choice_frame(&run->left_out, run->lease->step_id, n);
     const struct dr_batch *b = run->env->batch;
@@ -74,10 +74,9 @@ static enum dr_code try_frame(struct dr_step_run *run, uint64_t n, bool is_attac
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_reject *reject = b->item[i].reject;
         dr_step_read_group(&b->item[i], is_attached, &key);
-        const bool has_parts =
-            !is_attached && json_object_getn(parted, dr_str_text(&key), key.len) != NULL;
+        const bool has_parts = !is_attached && dr_set_has(parted, dr_str_text(&key), key.len);
         if (is_attached) {
-            (void)json_object_setn_nocheck(parted, dr_str_text(&key), key.len, json_true());
+            (void)dr_set_add(parted, dr_str_text(&key), key.len);
         }
         if (reject != NULL &&
             !(reject->cause == DR_REJECT_TABLE_MISSING && run->env->undo->creates_tables) &&
@@ -108,7 +107,7 @@ static enum dr_code load_member(struct dr_step_run *run, uint64_t n, bool *is_at
 }
 
 /* Adds the attached items of frame `n` to the counts of their owners. */
-static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *counts,
+static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, struct dr_set *counts,
                                    struct dr_err *err)
 {
     const struct dr_archive_item *item = NULL;
@@ -118,10 +117,7 @@ static enum dr_code count_attached(struct dr_step_run *run, uint64_t n, json_t *
     for (uint64_t i = 0; rc == DR_OK && i < count; i++) {
         dr_step_read_group(
             &(struct dr_item){.value = item[i].value, .value_len = item[i].value_len}, true, &key);
-        const json_int_t seen =
-            json_integer_value(json_object_getn(counts, dr_str_text(&key), key.len));
-        (void)json_object_setn_new_nocheck(counts, dr_str_text(&key), key.len,
-                                           json_integer(seen + 1));
+        ++*dr_set_put(counts, key.data, key.len);
     }
     if (rc == DR_CORRUPT) {
         dr_err_clear(err);
@@ -146,15 +142,15 @@ static enum dr_code spoil_incomplete(struct dr_step_run *run, uint64_t n, uint64
     if (ops == NULL || frame.deleted + frame.stayed == frame.count || !has_owners(b)) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *counts = json_object();
+    DR_AUTO(set) struct dr_set counts = {0};
     DR_AUTO(str) struct dr_str key = {0};
     for (uint64_t later = n + 1; later < upto; later++) {
-        DR_TRY(count_attached(run, later, counts, err));
+        DR_TRY(count_attached(run, later, &counts, err));
     }
     for (uint64_t i = 0; i < b->count; i++) {
         const struct dr_item *owner = &b->item[i];
         dr_step_read_group(owner, false, &key);
-        if (json_number_value(json_object_getn(counts, dr_str_text(&key), key.len)) <
+        if ((double)dr_set_get(&counts, key.data, key.len) <
             ops->count_attached(owner->value, owner->value_len)) {
             spoil(run, owner, false, DR_FATE_CONFLICT);
         }
@@ -175,8 +171,7 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
     }
     json_decref(run->spoiled);
     run->spoiled = json_object();
-    json_decref(run->present);
-    run->present = json_object();
+    dr_set_fini(&run->present);
     bool is_attached = true;
     uint64_t upto = n + 1;
     while (is_attached && upto < dr_archive_frame_count(run->reader)) {
@@ -184,19 +179,20 @@ enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr
         upto += is_attached;
     }
     run->spoiled_from = run->spoiled_upto = upto;
-    DR_AUTO(json) json_t *parted = json_object();
+    DR_AUTO(set) struct dr_set parted = {0};
     for (is_attached = true; is_attached && run->spoiled_from > 0;) {
         DR_TRY(load_member(run, --run->spoiled_from, &is_attached, err));
         if (is_attached || run->spoiled_from + 1 < upto || has_owners(run->env->batch)) {
-            DR_TRY(try_frame(run, run->spoiled_from, is_attached, parted, err));
+            DR_TRY(try_frame(run, run->spoiled_from, is_attached, &parted, err));
         }
     }
     return !is_attached ? spoil_incomplete(run, run->spoiled_from, upto, err) : DR_OK;
 }
 
 /* Erases the attached items of frame `n` that belong to `owners` and are there as archived. */
-static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const json_t *owners,
-                                    uint64_t *count, struct dr_err *err)
+static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n,
+                                    const struct dr_set *owners, uint64_t *count,
+                                    struct dr_err *err)
 {
     struct dr_batch *b = run->env->batch;
     DR_AUTO(str) struct dr_str key = {0};
@@ -207,7 +203,7 @@ static enum dr_code take_back_frame(struct dr_step_run *run, uint64_t n, const j
     for (uint64_t i = 0; is_attached && i < b->count; i++) {
         dr_step_read_group(&b->item[i], true, &key);
         b->item[kept] = b->item[i];
-        kept += json_object_getn(owners, dr_str_text(&key), key.len) != NULL;
+        kept += dr_set_has(owners, dr_str_text(&key), key.len);
     }
     b->count = kept;
     if (kept == 0) {
@@ -241,7 +237,7 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         !dr_document_is_attached(b->schema)) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *taken = json_object();
+    DR_AUTO(set) struct dr_set taken = {0};
     DR_AUTO(str) struct dr_str key = {0};
     note_present(run, true);
     for (uint64_t i = 0; i < b->count; i++) {
@@ -251,15 +247,15 @@ enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *co
         }
         dr_step_read_group(&b->item[i], true, &key);
         if (key.len > 0 && json_object_getn(run->spoiled, key.data, key.len) == NULL) {
-            if (json_object_getn(run->present, key.data, key.len) == NULL) {
-                (void)json_object_setn_nocheck(taken, key.data, key.len, json_true());
+            if (!dr_set_has(&run->present, key.data, key.len)) {
+                (void)dr_set_add(&taken, key.data, key.len);
             }
             spoil(run, &b->item[i], true, DR_FATE_CONFLICT);
         }
     }
-    const bool may_erase = json_object_size(taken) > 0 && !is_renamed(run);
+    const bool may_erase = taken.count > 0 && !is_renamed(run);
     for (; may_erase && n < run->spoiled_upto; n++) {
-        DR_TRY(take_back_frame(run, n, taken, count_out, err));
+        DR_TRY(take_back_frame(run, n, &taken, count_out, err));
     }
     return DR_OK;
 }

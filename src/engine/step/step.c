@@ -223,9 +223,9 @@ void dr_step_end(struct dr_step_run *run)
     dr_passes_fini(&run->passes);
     dr_choice_fini(&run->left_out);
     json_decref(run->spoiled);
-    json_decref(run->present);
+    dr_set_fini(&run->present);
     json_decref(run->copies);
-    dr_free(run->seen.slot);
+    dr_set_fini(&run->seen.hashes);
     dr_free(run->items);
     dr_free(run->slices.spec);
     dr_free(run);

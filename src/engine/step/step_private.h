@@ -3,6 +3,7 @@
 #pragma once
 
 #include "archive/remote/remote.h"
+#include "base/set.h"
 #include "engine/step/step.h"
 #include "store/partition.h"
 #include "store/parts.h"
@@ -42,8 +43,7 @@ DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *
 
 /* The keys of a segment's newest frames, as hashes (seen.c). Zeroed it is empty. */
 struct seen_keys {
-    uint64_t *slot; /* dr_free */
-    size_t count, room;
+    struct dr_set hashes;
     uint64_t frames;
 };
 /* Adds the frames after frame `n` that it does not have yet. Moves the reader. */
@@ -100,7 +100,8 @@ struct dr_step_run {
     /* restore */
     json_t *spoiled;                     /* by an owner's key: why its group cannot come back */
     uint64_t spoiled_from, spoiled_upto; /* the frames that this was found out for */
-    json_t *present; /* the owners of which a part was in the store before this run wrote it */
+    struct dr_set
+        present; /* the owners of which a part was in the store before this run wrote it */
     const char *parents_advice; /* of dr_step_trace_parents */
     json_t *copies;             /* of dr_undo_find_copies, once the store has asked */
     struct dr_archive_reader *reader;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/set.h"
 #include "data/document.h"
 #include "engine/custody/inventory.h"
 #include "engine/job/sample.h"
@@ -182,26 +183,25 @@ static enum dr_code keep_wanted_steps(struct restore_selection *s, struct dr_err
 
 /* Counts the row and notes its key in `owners`. An attached row is chosen if its owner is there. */
 static enum dr_code join_group(struct restore_selection *s, const struct dr_archived_row *row,
-                               json_t *owners, bool *is_chosen_out, struct dr_err *err)
+                               struct dr_set *owners, bool *is_chosen_out, struct dr_err *err)
 {
     const struct dr_document_ops *ops = dr_document_ops(NULL); /* it has read the row */
     DR_AUTO(str) struct dr_str text = {0};
-    int failure = 0;
     if (row->table == s->attached) {
         *is_chosen_out = ops->add_owner_key(row->item->value, row->item->value_len, &text) &&
-                         json_object_getn(owners, text.data, text.len) != NULL;
+                         dr_set_has(owners, text.data, text.len);
     } else if (s->attached != NULL && ops->add_key(row->item->value, row->item->value_len, &text)) {
-        failure = json_object_setn_new_nocheck(owners, text.data, text.len, json_true());
+        (void)dr_set_add(owners, text.data, text.len);
     }
     dr_str_clear(&text);
     dr_str_addf(&text, "%s.%s", row->table->shape.schema, row->table->shape.table);
     const uint64_t items = dr_json_get_count(s->choice.counts, text.data) + *is_chosen_out;
-    failure |= json_object_set_new(s->choice.counts, text.data, json_integer((json_int_t)items));
-    return failure == 0 ? DR_OK : dr_fail_text(err);
+    return dr_json_set(s->choice.counts, text.data, json_integer((json_int_t)items), err);
 }
 
 /* The rows come in the order of the steps. A big Redis key has several, but is one item. */
-static enum dr_code choose_items(struct restore_selection *s, json_t *owners, struct dr_err *err)
+static enum dr_code choose_items(struct restore_selection *s, struct dr_set *owners,
+                                 struct dr_err *err)
 {
     struct dr_choice *c = &s->choice;
     const struct dr_archived_row *row = NULL;
@@ -252,8 +252,8 @@ static enum dr_code check_matches(const struct dr_request *r, struct restore_sel
                          s->source.id);
 }
 
-static enum dr_code choose(const struct dr_request *r, struct restore_selection *s, json_t *owners,
-                           struct dr_err *err)
+static enum dr_code choose(const struct dr_request *r, struct restore_selection *s,
+                           struct dr_set *owners, struct dr_err *err)
 {
     for (size_t i = 0; i < s->choice.step_count; i++) {
         s->step[i].items = 0;
@@ -293,8 +293,8 @@ enum dr_code restore_select(struct dr_queue *q, const struct dr_request *r,
     s->choice.is_partial =
         has_condition(r) || (s->has_children && s->table != NULL) || s->has_groups;
     if (s->choice.is_partial) {
-        DR_AUTO(json) json_t *owners = json_object();
-        DR_TRY(choose(r, s, owners, err));
+        DR_AUTO(set) struct dr_set owners = {0};
+        DR_TRY(choose(r, s, &owners, err));
     }
     if (s->table == NULL && dr_rows_table_count(s->rows) == 1) {
         s->table = dr_rows_table_at(s->rows, 0);

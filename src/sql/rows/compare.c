@@ -3,13 +3,9 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/array.h"
 #include "data/value.h"
 #include "sql/rows/rows_private.h"
-
-struct sql_slot {
-    XXH128_hash_t hash;
-    struct sql_item *item;
-};
 
 struct dr_value sql_rows_trim(const struct dr_value *v)
 {
@@ -126,31 +122,21 @@ bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct
     return is_equal;
 }
 
-void sql_rows_index_init(struct sql_index *x, size_t count)
-{
-    size_t room = 2;
-    while (room < 2 * count) {
-        room *= 2;
-    }
-    *x = (struct sql_index){.slot = dr_calloc(room, sizeof *x->slot), .mask = room - 1};
-}
-
 void sql_rows_index_fini(struct sql_index *x)
 {
-    dr_free(x->slot);
+    dr_set_fini(&x->hashes);
+    dr_free(x->item);
     dr_str_fini(&x->bytes);
 }
 
 struct sql_item *sql_rows_index_find(struct sql_index *x, struct sql_item *item)
 {
     XXH128_hash_t hash = XXH3_128bits(x->bytes.data, x->bytes.len);
-    size_t at = (size_t)hash.low64 & x->mask;
     dr_str_clear(&x->bytes);
-    while (x->slot[at].item != NULL && !XXH128_isEqual(x->slot[at].hash, hash)) {
-        at = (at + 1) & x->mask;
+    if (item != NULL && dr_set_add(&x->hashes, &hash, sizeof hash)) {
+        DR_ARRAY_GROW(x->item, x->hashes.count - 1, x->room);
+        return x->item[x->hashes.count - 1] = item;
     }
-    if (x->slot[at].item == NULL) {
-        x->slot[at] = (struct sql_slot){hash, item};
-    }
-    return x->slot[at].item;
+    const size_t at = dr_set_find(&x->hashes, &hash, sizeof hash);
+    return at == DR_SET_NONE ? NULL : x->item[at];
 }

@@ -105,7 +105,6 @@ void sql_mask_read(struct masking *m, struct sql_list items, bool is_for_undo)
 {
     struct sql_run *r = &m->run;
     struct reading x = {.masking = m, .is_for_undo = is_for_undo};
-    sql_rows_index_init(&x.index, items.count);
     for (size_t i = 0; sql_rows_ok(r) && i < items.count; i++) {
         items.at[i]->found = 0;
         (void)find_key(&x, NULL, items.at[i]);

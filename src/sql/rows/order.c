@@ -48,12 +48,11 @@ static void link_tables(struct sql_run *r, const struct sql_target *child, uint3
     uint32_t count = k->columns.count;
     struct dr_sql_columns from = {count, sql_rows_alloc(r, count, sizeof *from.at)};
     struct dr_sql_columns to = {count, sql_rows_alloc(r, count, sizeof *to.at)};
-    struct sql_index x;
+    struct sql_index x = {0};
     if (!sql_rows_ok(r) || !find_pairs(child, k, false, from.at) ||
         !find_pairs(parent, k, true, to.at)) {
         return;
     }
-    sql_rows_index_init(&x, parent->item_count);
     r->has_links = true;
     for (size_t i = 0; i < parent->item_count; i++) {
         (void)find_reference(r, &x, &parent->item[i], &to, true);

@@ -2,6 +2,7 @@
 /* Shared by the files of the loader. A run is a script, so its first failure sticks. */
 #pragma once
 
+#include "base/set.h"
 #include "sql/db/script.h"
 #include "sql/rows/rows.h"
 
@@ -344,13 +345,13 @@ void sql_rows_add_canonical(const struct sql_run *r, const struct sql_pair *p,
 bool sql_rows_is_equal(struct sql_run *r, const struct sql_pair *p, const struct dr_value *a,
                        const struct dr_value *b);
 
-/* Items by a hash of 128 bits. */
+/* Items by a hash of 128 bits. A zeroed struct is empty. */
 struct sql_index {
-    struct sql_slot *slot;
-    size_t mask;
+    struct dr_set hashes;
+    struct sql_item **item; /* by the index of the hash */
+    size_t room;
     struct dr_str bytes; /* the caller fills it with what is to be hashed */
 };
-void sql_rows_index_init(struct sql_index *x, size_t count);
 void sql_rows_index_fini(struct sql_index *x);
 /* Returns the item that has x->bytes, after adding `item` if there is none. `item` may be NULL.
  * Clears x->bytes. */

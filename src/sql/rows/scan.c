@@ -388,10 +388,9 @@ static void add_value_list(struct scan *s, struct sql_list items, uint32_t pair)
     struct sql_run *r = s->run;
     const struct sql_pair *p = &s->target->pair[pair];
     struct sql_list distinct = {sql_rows_alloc(r, items.count, sizeof(struct sql_item *)), 0};
-    struct sql_index seen;
+    struct sql_index seen = {0};
     size_t bytes = r->x.text.len;
     bool has_null = false;
-    sql_rows_index_init(&seen, items.count);
     for (size_t i = 0; sql_rows_ok(r) && bytes < LIST_BYTES_MAX && i < items.count; i++) {
         const struct dr_value *v = &items.at[i]->value[pair];
         has_null = has_null || v->type == DR_V_NULL;
@@ -476,7 +475,6 @@ static void scan_kind(struct sql_run *r, const struct sql_target *t, struct sql_
     if (items.count == 0) {
         return;
     }
-    sql_rows_index_init(&s.index, items.count);
     for (size_t i = 0; i < items.count; i++) {
         struct sql_item *item = items.at[i];
         item->first = find_identity(&s, item->value, item);

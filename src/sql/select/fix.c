@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/set.h"
 #include "base/unicode.h"
 #include "base/words.h"
 #include "data/consent.h"
@@ -13,7 +14,7 @@
 #include "sql/select/select_private.h"
 #include "store/mask.h"
 
-enum { BLOCK_BYTES = 64 * 1024, SEEN_FIRST = 1024, COSTLY_KEYS_MAX = 500 };
+enum { BLOCK_BYTES = 64 * 1024, COSTLY_KEYS_MAX = 500 };
 
 struct fixing {
     struct dr_sqldb *db;
@@ -31,8 +32,7 @@ struct fixing {
     struct dr_sql_column key[DR_KEY_PARTS_MAX];
     struct dr_str hash, reads, read_names, order, sql, literals, text;
     /* The hashes of rows that a list has found already: 'a' and 'A' may find the same one. */
-    uint64_t *seen;
-    size_t seen_count, seen_room;
+    struct dr_set seen;
     uint64_t last_row;
     bool is_last_new;
 };
@@ -225,33 +225,6 @@ static enum dr_code end_slice(struct fixing *x, struct dr_err *err)
     return dr_spool_add(x->keys != NULL ? x->keys : x->slices, text, err);
 }
 
-static bool put_seen(uint64_t *slot, size_t room, uint64_t hash)
-{
-    size_t i = (hash ^ hash >> 32) & (room - 1);
-    while (slot[i] != 0 && slot[i] != hash) {
-        i = (i + 1) & (room - 1);
-    }
-    const bool is_new = slot[i] == 0;
-    slot[i] = hash;
-    return is_new;
-}
-
-static void note_seen(struct fixing *x, uint64_t hash)
-{
-    if (2 * x->seen_count >= x->seen_room) {
-        const size_t room = x->seen_room == 0 ? SEEN_FIRST : 2 * x->seen_room;
-        uint64_t *slot = dr_calloc(room, sizeof *slot);
-        for (size_t i = 0; i < x->seen_room; i++) {
-            (void)(x->seen[i] != 0 && put_seen(slot, room, x->seen[i]));
-        }
-        dr_free(x->seen);
-        x->seen = slot;
-        x->seen_room = room;
-    }
-    x->is_last_new = put_seen(x->seen, x->seen_room, hash);
-    x->seen_count += x->is_last_new;
-}
-
 /* Integers have one spelling, so a list of them cannot find a row twice. */
 static bool may_repeat(const struct selection_list *l)
 {
@@ -299,7 +272,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *v, uint32_t count
     const bool is_twin = x->slice.parts == 0 && hash == x->last_row;
     x->last_row = hash;
     if (!is_twin && may_repeat(&x->list)) {
-        note_seen(x, hash);
+        x->is_last_new = dr_set_add(&x->seen, &hash, sizeof hash);
     }
     x->fixed->rows += x->is_last_new;
     if (is_twin || !x->is_last_new) {
@@ -605,7 +578,7 @@ enum dr_code dr_sql_selection_fix(struct dr_sqldb *db, const struct dr_sql_selec
     }
     selection_slice_fini(&x.slice);
     dr_spool_destroy(x.keys);
-    dr_free(x.seen);
+    dr_set_fini(&x.seen);
     dr_free(x.list.literal);
     dr_free(x.verdict.is_watched);
     dr_sql_table_destroy(x.table);

@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "base/backoff.h"
 #include "base/mem.h"
+#include "base/set.h"
 #include "engine/step/step.h"
 #include "shards/admin.h"
 #include "tables/catalog/record.h"
@@ -33,7 +34,7 @@ static const char reason[] = "rehearsal";
 
 struct done_step {
     int64_t id;
-    json_t *before; /* fingerprint from before the step: a set of lines */
+    struct dr_set before; /* fingerprint from before the step: a set of lines */
     bool is_undone;
 };
 
@@ -47,31 +48,26 @@ struct stage {
     struct done_step *step;
     uint32_t count;
     size_t room;
-    json_t *after_all; /* fingerprint after the last forward step */
+    struct dr_set after_all; /* fingerprint after the last forward step */
+    bool is_print_partial;   /* taking `after_all` has failed */
     struct dr_rehearsal *out;
 };
 
 /* --- fingerprints ------------------------------------------------------------------------------
  */
 
-static enum dr_code add_line(json_t *lines, const char *line, struct dr_err *err)
-{
-    return line == NULL || json_object_set_new(lines, line, json_true()) != 0 ? dr_fail_text(err)
-                                                                              : DR_OK;
-}
-
-static enum dr_code add_text(json_t *lines, const char *node, const char *what, json_t *j,
+static enum dr_code add_text(struct dr_set *lines, const char *node, const char *what, json_t *j,
                              struct dr_err *err)
 {
     DR_AUTO(free) char *text = j == NULL ? NULL : dr_json_text(j);
     DR_AUTO(free) char *line = text == NULL ? NULL : dr_asprintf("%s: %s %s", node, what, text);
-    enum dr_code rc = add_line(lines, line, err);
+    (void)dr_set_add_text(lines, line);
     json_decref(j);
-    return rc;
+    return line == NULL ? dr_fail_text(err) : DR_OK;
 }
 
 /* The record without its version counters, which a step and its undo both raise. */
-static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **record_out,
+static enum dr_code print_catalog(struct stage *t, struct dr_set *lines, json_t **record_out,
                                   struct dr_err *err)
 {
     json_t *record = NULL;
@@ -80,7 +76,8 @@ static enum dr_code print_catalog(struct stage *t, json_t *lines, json_t **recor
     enum dr_code rc = port->read(port->arg, dr_request_target(t->p->request), &record, err);
     if (rc == DR_NOT_FOUND) {
         dr_err_clear(err);
-        return add_line(lines, "catalog: no such table", err);
+        (void)dr_set_add_text(lines, "catalog: no such table");
+        return DR_OK;
     }
     DR_TRY(rc);
     size_t i;
@@ -108,7 +105,7 @@ static json_t *shard_json(const struct dr_shard_record *r, const struct dr_shard
 }
 
 static enum dr_code print_shards(struct dr_store *s, const char *node, const json_t *catalog,
-                                 json_t *lines, struct dr_err *err)
+                                 struct dr_set *lines, struct dr_err *err)
 {
     struct dr_shard_record *record = NULL;
     uint32_t count = 0;
@@ -128,7 +125,7 @@ static enum dr_code print_shards(struct dr_store *s, const char *node, const jso
 
 /* A Manticore node: every table, and the size of the cluster that it is in. A rollback may put a
  * shard into a cluster of another name. */
-static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t *lines,
+static enum dr_code print_clusters(struct dr_store *s, const char *node, struct dr_set *lines,
                                    struct dr_err *err)
 {
     DR_AUTO(json) json_t *facts = NULL;
@@ -152,7 +149,7 @@ static enum dr_code print_clusters(struct dr_store *s, const char *node, json_t 
 }
 
 static enum dr_code print_node(const json_t *node, bool is_manticore, const json_t *catalog,
-                               json_t *lines, struct dr_err *err)
+                               struct dr_set *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     const char *name = dr_json_get_string(node, "name");
@@ -171,7 +168,7 @@ static enum dr_code print_node(const json_t *node, bool is_manticore, const json
     return rc;
 }
 
-static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *err)
+static enum dr_code print_fleet(struct stage *t, struct dr_set *lines, struct dr_err *err)
 {
     DR_AUTO(json) json_t *extra = NULL;
     DR_AUTO(json) json_t *record = NULL;
@@ -186,7 +183,7 @@ static enum dr_code print_fleet(struct stage *t, json_t *lines, struct dr_err *e
     return DR_OK;
 }
 
-static enum dr_code print_collection(const struct dr_collection *c, json_t *lines,
+static enum dr_code print_collection(const struct dr_collection *c, struct dr_set *lines,
                                      struct dr_err *err)
 {
     DR_TRY(add_text(lines, c->name, "collection",
@@ -204,7 +201,7 @@ static enum dr_code print_collection(const struct dr_collection *c, json_t *line
 }
 
 /* For any other store, its survey of the database. */
-static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *err)
+static enum dr_code print_store(struct stage *t, struct dr_set *lines, struct dr_err *err)
 {
     struct dr_store *s = NULL;
     DR_AUTO(survey) struct dr_survey *survey = NULL;
@@ -218,29 +215,21 @@ static enum dr_code print_store(struct stage *t, json_t *lines, struct dr_err *e
     return rc;
 }
 
-static enum dr_code take_print(struct stage *t, json_t **out, struct dr_err *err)
+static enum dr_code take_print(struct stage *t, struct dr_set *lines, struct dr_err *err)
 {
-    json_t *lines = json_object();
     bool is_fleet = t->p->session.runner == &dr_table_runner;
     enum dr_code rc = is_fleet ? print_fleet(t, lines, err) : print_store(t, lines, err);
-    if (rc != DR_OK) {
-        json_decref(lines);
-        lines = NULL;
-    }
-    *out = lines;
+    t->is_print_partial |= rc != DR_OK && lines == &t->after_all;
     return rc;
 }
 
 /* The lines of `a` that `b` lacks. */
-static json_t *lines_without(const json_t *a, const json_t *b)
+static json_t *lines_without(const struct dr_set *a, const struct dr_set *b)
 {
-    const char *line;
-    json_t *ignored;
     json_t *list = json_array();
-    json_object_foreach((json_t *)a, line, ignored)
-    {
-        (void)ignored;
-        if (json_object_get(b, line) == NULL) {
+    for (size_t i = 0; i < a->count; i++) {
+        const char *line = dr_set_key(a, i, NULL);
+        if (!dr_set_has_text(b, line)) {
             (void)json_array_append_new(list, json_string(line));
         }
     }
@@ -379,18 +368,11 @@ static enum dr_code find_last_stage(struct stage *t, uint32_t *out, struct dr_er
     return rc;
 }
 
-static void remember(struct stage *t, int64_t step_id, json_t *before)
-{
-    DR_ARRAY_GROW(t->step, t->count, t->room);
-    t->step[t->count++] = (struct done_step){.id = step_id, .before = before};
-}
-
 /* *go_on is false at the end, at the point of no return, and after the failure in *why. */
 static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_on,
                                 struct dr_err *why, struct dr_err *err)
 {
     struct dr_lease l = {0};
-    json_t *before = t->after_all;
     DR_AUTO(free) struct dr_op *op = dr_calloc(1, sizeof *op);
     enum dr_code rc = dr_queue_op(t->queue, t->op_id, op, err);
     bool may = rc == DR_OK && op->wish == DR_WISH_RUN && !dr_op_status_is_resting(op->status) &&
@@ -417,8 +399,9 @@ static enum dr_code one_forward(struct stage *t, uint32_t last_stage, bool *go_o
         return rc;
     }
     t->out->steps++;
-    t->after_all = NULL;
-    remember(t, id, before);
+    DR_ARRAY_GROW(t->step, t->count, t->room);
+    t->step[t->count++] = (struct done_step){.id = id, .before = t->after_all};
+    t->after_all = (struct dr_set){0};
     return take_print(t, &t->after_all, err);
 }
 
@@ -439,7 +422,7 @@ static enum dr_code go_forward(struct stage *t, struct dr_err *why, struct dr_er
 
 /* The expected fingerprint: that from before the oldest undone step. NULL while a newer step has
  * not been undone. */
-static json_t *expected_now(const struct stage *t)
+static const struct dr_set *expected_now(const struct stage *t)
 {
     uint32_t standing = 0;
     for (uint32_t i = 0; i < t->count; i++) {
@@ -450,28 +433,31 @@ static json_t *expected_now(const struct stage *t)
             standing++;
         }
     }
-    return standing == t->count ? t->after_all : t->step[standing].before;
+    return standing < t->count   ? &t->step[standing].before
+           : t->is_print_partial ? NULL
+                                 : &t->after_all;
 }
 
 static enum dr_code compare(struct stage *t, int64_t step_id, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *now = NULL;
+    DR_AUTO(set) struct dr_set now = {0};
     uint32_t count = 0;
     DR_AUTO(free) struct dr_step *step = NULL;
-    const json_t *then = expected_now(t);
+    const struct dr_set *then = expected_now(t);
     if (then == NULL) {
         return DR_OK;
     }
     DR_TRY(take_print(t, &now, err));
-    if (json_equal(then, now)) {
+    DR_AUTO(json) json_t *missing = lines_without(then, &now);
+    if (json_array_size(missing) == 0 && then->count == now.count) {
         return DR_OK;
     }
     t->out->differing++;
     step = dr_calloc(1, sizeof *step);
     DR_TRY(dr_queue_steps(t->queue, t->op_id, DR_S_COUNT, step_id - 1, step, 1, &count, err));
     json_t *one = json_pack("{s:I, s:s, s:o, s:o}", "step", (json_int_t)step_id, "title",
-                            count > 0 ? step->title : "", "missing", lines_without(then, now),
-                            "left", lines_without(now, then));
+                            count > 0 ? step->title : "", "missing", json_incref(missing), "left",
+                            lines_without(&now, then));
     return dr_json_add(t->out->differences, one, err);
 }
 
@@ -563,9 +549,9 @@ enum dr_code dr_rehearse(struct dr_queue *q, const struct dr_context *context,
                      back.code != DR_OK ? "undoing a step" : "a step", t.op_id, why->msg);
     }
     for (uint32_t i = 0; i < t.count; i++) {
-        json_decref(t.step[i].before);
+        dr_set_fini(&t.step[i].before);
     }
-    json_decref(t.after_all);
+    dr_set_fini(&t.after_all);
     dr_free(t.step);
     dr_free(t.request);
     return rc;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/set.h"
 #include "engine/queue/queue.h"
 #include "tables/runner/fleet_private.h"
 
@@ -301,15 +302,14 @@ static enum dr_code check_new(struct fleet *f, const json_t *record, const struc
                               const char *name, struct dr_err *err)
 {
     DR_AUTO(json) json_t *facts = NULL;
-    DR_AUTO(json) json_t *compared = json_object();
+    DR_AUTO(set) struct dr_set compared = {0};
     bool is_whole = true;
     DR_TRY(facts_on(f, id, name, table_of_front(id), &facts, err));
     for (size_t i = 0; i < dr_json_get_length(record, "shards"); i++) {
         const char *node = first_holder(record, i);
         if (dr_record_is_down(record, node)) {
             is_whole = false;
-        } else if (json_object_get(compared, node) == NULL) {
-            dr_json_put(&compared, node, json_true());
+        } else if (dr_set_add_text(&compared, node)) {
             DR_TRY(match(f, id, facts, node, shard_name(record, i), err));
         }
     }

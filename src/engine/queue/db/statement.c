@@ -30,15 +30,12 @@ static void unlock(const struct queue_conn *c)
 static void find(struct queue_conn *c, const char *sql, const char *format,
                  struct queue_statement **out)
 {
-    size_t at = ((uintptr_t)sql >> 4) % QUEUE_STATEMENT_SLOTS;
-    while (c->cached[at].source != NULL && c->cached[at].source != sql) {
-        at = (at + 1) % QUEUE_STATEMENT_SLOTS;
-    }
-    if (c->cached[at].source == NULL) {
+    const bool is_new = dr_set_add(&c->sources, &sql, sizeof sql);
+    const size_t at = dr_set_find(&c->sources, &sql, sizeof sql);
+    if (is_new) {
         struct dr_str text = {0};
         (void)dr_q_translate(c, sql, format, &text);
-        c->count++;
-        assert(c->count < QUEUE_STATEMENT_SLOTS);
+        assert(at < QUEUE_STATEMENT_SLOTS);
         c->cached[at] = (struct queue_statement){.conn = c, .source = sql, .text = text.data};
     }
     *out = &c->cached[at];
@@ -254,11 +251,10 @@ const char *dr_q_text(struct queue_statement *st, int column)
 
 void dr_q_conn_close(struct queue_conn *c)
 {
-    for (size_t i = 0; i < QUEUE_STATEMENT_SLOTS; i++) {
-        if (c->cached[i].source != NULL) {
-            c->dialect->finalize(&c->cached[i]);
-            dr_free(c->cached[i].text);
-        }
+    for (size_t i = 0; i < c->sources.count; i++) {
+        c->dialect->finalize(&c->cached[i]);
+        dr_free(c->cached[i].text);
     }
+    dr_set_fini(&c->sources);
     c->dialect->close(c);
 }

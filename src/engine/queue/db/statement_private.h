@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 
+#include "base/set.h"
 #include "base/sqlite.h"
 #include "base/str.h"
 #include "data/value.h"
@@ -28,8 +29,8 @@ struct queue_conn {
     pthread_mutex_t *mutex; /* NULL: it belongs to one thread */
     struct dr_sqlite file;
     struct queue_link *link;
-    const char *schema; /* PostgreSQL: quoted */
-    unsigned count;
+    const char *schema;    /* PostgreSQL: quoted */
+    struct dr_set sources; /* the addresses of the SQL texts, in the order of `cached` */
     struct queue_statement cached[QUEUE_STATEMENT_SLOTS];
 };
 

@@ -10,6 +10,7 @@
 #include "base/backoff.h"
 #include "base/json_build.h"
 #include "base/secret.h"
+#include "base/set.h"
 
 enum { TRIES_MAX = 10, RETRY_MS = 300, URL_BYTES = 512, PLACE_BYTES = 64 };
 enum { COMPACTED_ENTRIES = 130 /* by default, Qdrant itself has cut its log by then */ };
@@ -175,8 +176,8 @@ static enum dr_code check_reported(const char *peer, const json_t *report, const
 }
 
 /* From version 1.17 on, one peer can ask all the others. Adds them to `reached`. */
-static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, json_t *reached,
-                                struct dr_err *err)
+static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view,
+                                struct dr_set *reached, struct dr_err *err)
 {
     DR_AUTO(json) json_t *telemetry = NULL;
     const char *peer;
@@ -191,7 +192,7 @@ static enum dr_code ask_through(struct dr_qdrant *client, const json_t *view, js
                         report)
     {
         DR_TRY(check_reported(peer, report, view, err));
-        DR_TRY(dr_json_set(reached, peer, json_true(), err));
+        (void)dr_set_add_text(reached, peer);
     }
     return DR_OK;
 }
@@ -230,16 +231,17 @@ static bool is_log_cut(struct dr_qdrant *client, const json_t *view)
 }
 
 struct round {
-    bool has_whole_log;      /* some peer may */
-    json_t *first;           /* the view of the first URL */
-    json_t *asked, *reached; /* ids of peers, as keys */
+    bool has_whole_log; /* some peer may */
+    json_t *first;      /* the view of the first URL */
+    json_t *asked;      /* the views, by the id of the peer */
+    struct dr_set reached;
 };
 
 static void dr_auto_round(struct round *r)
 {
     json_decref(r->first);
     json_decref(r->asked);
-    json_decref(r->reached);
+    dr_set_fini(&r->reached);
 }
 
 static enum dr_code ask_peer(struct dr_qdrant *client, const char *name, bool is_last,
@@ -251,9 +253,9 @@ static enum dr_code ask_peer(struct dr_qdrant *client, const char *name, bool is
     r->has_whole_log = r->has_whole_log || !is_log_cut(client, view);
     DR_TRY(compare(r->first, view, err));
     DR_TRY(dr_json_set(r->asked, dr_json_get_string(view, "peer"), json_incref(view), err));
-    (void)json_object_update(r->reached, r->asked);
+    (void)dr_set_add_text(&r->reached, dr_json_get_string(view, "peer"));
     return is_last && json_object_size(r->asked) < json_object_size(json_object_get(view, "peers"))
-               ? ask_through(client, view, r->reached, err)
+               ? ask_through(client, view, &r->reached, err)
                : DR_OK;
 }
 
@@ -274,17 +276,16 @@ static enum dr_code ask_url(const struct promote_question *q, size_t i, struct r
 
 static enum dr_code ask_all(const struct promote_question *q, json_t **out, struct dr_err *err)
 {
-    DR_AUTO(round) struct round r = {.asked = json_object(), .reached = json_object()};
+    DR_AUTO(round) struct round r = {.asked = json_object()};
     for (size_t i = 0; i < json_array_size(q->urls); i++) {
         DR_TRY(ask_url(q, i, &r, err));
     }
     *out = json_pack(
         "{s:s, s:I, s:I, s:I, s:s, s:I, s:O}", "version", dr_json_get_string(r.first, "version"),
         "peers", (json_int_t)json_object_size(json_object_get(r.first, "peers")), "peers_asked",
-        (json_int_t)json_object_size(r.asked), "peers_reached",
-        (json_int_t)json_object_size(r.reached), "method", dr_json_get_string(r.first, "method"),
-        "shard_number", dr_json_get_integer(r.first, "shard_number"), "shards",
-        json_object_get(r.first, "shards"));
+        (json_int_t)json_object_size(r.asked), "peers_reached", (json_int_t)r.reached.count,
+        "method", dr_json_get_string(r.first, "method"), "shard_number",
+        dr_json_get_integer(r.first, "shard_number"), "shards", json_object_get(r.first, "shards"));
     dr_json_put(out, "log_is_cut", json_boolean(!r.has_whole_log));
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }

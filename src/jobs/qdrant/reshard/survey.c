@@ -8,6 +8,7 @@
 #include "adapters/qdrant/point.h"
 #include "base/hash.h"
 #include "base/json_build.h"
+#include "base/set.h"
 #include "engine/request/parse.h"
 
 enum { BLOCK_BYTES = 4096, SAMPLE_POINTS = 100000, SUFFIX_MAX = 1000 };
@@ -20,7 +21,7 @@ struct surveyor {
     json_t *aliases;
     const char *name[2];
     struct dr_qdrant_collection old;
-    json_t *tenants;            /* an object whose keys are those of the sample, as JSON texts */
+    struct dr_set tenants;      /* those of the sample, as JSON texts */
     uint64_t sampled, untagged; /* points; those of them without a tenant */
     bool is_sample_whole;
 };
@@ -115,15 +116,12 @@ static bool has_idf(const struct surveyor *v)
 
 static void note_tenants(struct surveyor *v, struct dr_json_span points)
 {
-    for (struct dr_json_span point;
-         v->tenants != NULL && dr_json_scan_next(&points, NULL, &point);) {
+    for (struct dr_json_span point; dr_json_scan_next(&points, NULL, &point);) {
         const struct dr_json_span tenant = reshard_tenant_of(v->job->field, point);
         v->sampled++;
         v->untagged += tenant.at == NULL;
-        if (tenant.at != NULL &&
-            json_object_setn_new(v->tenants, tenant.at, tenant.len, json_true()) != 0) {
-            json_decref(v->tenants);
-            v->tenants = NULL;
+        if (tenant.at != NULL) {
+            (void)dr_set_add(&v->tenants, tenant.at, tenant.len);
         }
     }
 }
@@ -150,7 +148,7 @@ static enum dr_code sample_tenants(struct surveyor *v, struct dr_err *err)
         v->is_sample_whole =
             !reshard_id_read(dr_json_scan_member(answer.result, "next_page_offset"), &offset);
     }
-    return v->tenants == NULL ? dr_fail_text(err) : DR_OK;
+    return DR_OK;
 }
 
 static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
@@ -162,12 +160,12 @@ static enum dr_code check_tenants(struct surveyor *v, struct dr_err *err)
                        "\"shard_key_field\"",
                        v->name[RESHARD_OLD], v->job->field);
     }
-    if (json_object_size(v->tenants) >= RESHARD_KEYS_MAX &&
+    if (v->tenants.count >= RESHARD_KEYS_MAX &&
         json_object_get(v->request->json, "dedicated") == NULL) {
         return dr_fail(err, DR_REFUSED,
                        "%s has at least %zu values, and a collection gets at most %d shard keys; "
                        "name the large tenants with \"dedicated\"",
-                       v->job->field, json_object_size(v->tenants), RESHARD_KEYS_MAX);
+                       v->job->field, v->tenants.count, RESHARD_KEYS_MAX);
     }
     return DR_OK;
 }
@@ -189,9 +187,9 @@ static json_t *list_first_keys(const struct surveyor *v, json_t *default_key, js
     for (size_t i = 0; i < json_array_size(dedicated); i++) {
         json_t *name = json_array_get(dedicated, i);
         const char *text = json_string_value(name);
-        const bool is_number = text[0] != '"' && json_object_get(v->tenants, text) != NULL;
+        const bool is_number = text[0] != '"' && dr_set_has_text(&v->tenants, text);
         json_t *key = is_number ? json_incref(name) : keyword_of(text);
-        if (json_object_get(v->tenants, json_string_value(key)) == NULL) {
+        if (!dr_set_has_text(&v->tenants, json_string_value(key))) {
             dr_json_push(unseen, json_incref(name));
         }
         dr_json_push(&keys, key);
@@ -252,8 +250,8 @@ static enum dr_code fill_survey(const struct surveyor *v, struct dr_survey *s, s
                   unseen, "aliases", list_aliases(v), "points",
                   dr_json_get_integer(v->old.info, "points_count"), "is_custom", v->old.is_custom,
                   "shard_number", dr_json_get_integer(v->old.params, "shard_number"), "tenants",
-                  (json_int_t)json_object_size(v->tenants), "sampled", (json_int_t)v->sampled,
-                  "untagged", (json_int_t)v->untagged, "is_sample_whole", v->is_sample_whole);
+                  (json_int_t)v->tenants.count, "sampled", (json_int_t)v->sampled, "untagged",
+                  (json_int_t)v->untagged, "is_sample_whole", v->is_sample_whole);
     if (has_idf(v)) {
         dr_json_put(&extra, "has_idf", json_true());
     }
@@ -296,7 +294,7 @@ static enum dr_code look(struct surveyor *v, struct dr_err *err)
 enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
                             struct dr_survey **out, struct dr_err *err)
 {
-    struct surveyor v = {.request = r, .job = r->details, .tenants = json_object()};
+    struct surveyor v = {.request = r, .job = r->details};
     struct dr_survey *s = dr_calloc(1, sizeof *s);
     v.arena = s->arena = dr_arena_create(BLOCK_BYTES);
     enum dr_code rc = look(&v, err);
@@ -308,7 +306,7 @@ enum dr_code reshard_survey(const struct dr_request *r, struct dr_store *store,
     }
     *out = rc == DR_OK ? s : NULL;
     json_decref(v.aliases);
-    json_decref(v.tenants);
+    dr_set_fini(&v.tenants);
     dr_qdrant_collection_fini(&v.old);
     dr_qdrant_close(v.client);
     return rc;

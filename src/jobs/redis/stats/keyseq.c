@@ -92,7 +92,8 @@ static enum dr_code check_excluded(const struct dr_keyseq *s, const struct keyse
     for (uint32_t i = 0; i < (l == NULL ? 1 : l->count); i++) {
         char text[DR_KEYSEQ_KEY_BYTES_MAX];
         (void)snprintf(text, sizeof text, "%.*s%s%.*s", (int)g->head_bytes, g->head,
-                       l == NULL ? "" : l->text[i], (int)g->tail_bytes, g->tail);
+                       l == NULL ? "" : dr_set_key(&l->values, i, NULL), (int)g->tail_bytes,
+                       g->tail);
         const char *exclude = dr_keyseq_find_exclude(s, text);
         if (exclude != NULL) {
             return dr_fail(err, DR_INPUT,
@@ -175,7 +176,8 @@ static void add_pattern(const struct dr_keyseq *s, uint32_t service, struct dr_s
         dr_str_add(out, i > 0 ? "/" : "");
         add_escaped(out, g->head, g->head_bytes);
         if (g->list == LIST_SERVICE) {
-            add_escaped(out, l->text[service], l->bytes[service]);
+            const char *name = dr_set_key(&l->values, service, NULL);
+            add_escaped(out, name, strlen(name));
             add_escaped(out, g->tail, g->tail_bytes);
             break;
         }
@@ -241,6 +243,9 @@ void dr_keyseq_destroy(struct dr_keyseq *s)
     if (s == NULL) {
         return;
     }
+    for (size_t i = 0; i < KEYSEQ_LISTS_MAX; i++) {
+        dr_set_fini(&s->list[i].values);
+    }
     dr_arena_destroy(s->arena);
     dr_free(s);
 }
@@ -262,7 +267,8 @@ uint32_t dr_keyseq_service_count(const struct dr_keyseq *s)
 
 const char *dr_keyseq_service(const struct dr_keyseq *s, uint32_t i)
 {
-    return i < s->list[LIST_SERVICE].count ? s->list[LIST_SERVICE].text[i] : NULL;
+    return i < s->list[LIST_SERVICE].count ? dr_set_key(&s->list[LIST_SERVICE].values, i, NULL)
+                                           : NULL;
 }
 
 const char *dr_keyseq_pattern(const struct dr_keyseq *s, uint32_t i)

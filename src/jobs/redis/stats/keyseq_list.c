@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "jobs/redis/stats/keyseq_private.h"
 
@@ -46,39 +45,14 @@ static enum dr_code check_value(const char *value, const char *where, bool is_se
     return DR_OK;
 }
 
-/* Place of a text in the table, or the free place where it belongs. */
-static uint32_t find_slot(const struct keyseq_list *l, const char *text, size_t bytes)
-{
-    const uint32_t mask = l->slot_count - 1;
-    uint32_t at = (uint32_t)XXH3_64bits(text, bytes) & mask;
-    while (l->slot[at] != 0) {
-        uint32_t i = l->slot[at] - 1;
-        if (l->bytes[i] == bytes && memcmp(l->text[i], text, bytes) == 0) {
-            break;
-        }
-        at = (at + 1) & mask;
-    }
-    return at;
-}
-
-bool dr_keyseq_has_value(const struct keyseq_list *l, const char *text, size_t bytes)
-{
-    return l->count > 0 && l->slot[find_slot(l, text, bytes)] != 0;
-}
-
-/* Keeps `text`. Returns false if the list already has that value. */
+/* Returns false if the list already has that value. */
 static bool insert_value(struct keyseq_list *l, const char *text)
 {
     const uint32_t bytes = (uint32_t)strlen(text);
-    uint32_t slot = find_slot(l, text, bytes);
-    if (l->slot[slot] != 0) {
-        return false;
-    }
-    l->text[l->count] = text;
-    l->bytes[l->count] = bytes;
+    const bool is_new = dr_set_add(&l->values, text, bytes);
     l->bytes_max = bytes > l->bytes_max ? bytes : l->bytes_max;
-    l->slot[slot] = ++l->count;
-    return true;
+    l->count += is_new;
+    return is_new;
 }
 
 static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const json_t *j,
@@ -93,18 +67,6 @@ static enum dr_code add_value(struct dr_keyseq *s, struct keyseq_list *l, const 
     return DR_OK;
 }
 
-static void make_room(struct dr_keyseq *s, struct keyseq_list *l, size_t count)
-{
-    l->slot_count = 4;
-    while (l->slot_count < 2 * count) {
-        l->slot_count *= 2;
-    }
-    l->text = dr_arena_alloc(s->arena, count * sizeof *l->text);
-    l->bytes = dr_arena_alloc(s->arena, count * sizeof *l->bytes);
-    l->slot = dr_arena_alloc(s->arena, l->slot_count * sizeof *l->slot);
-    memset(l->slot, 0, l->slot_count * sizeof *l->slot);
-}
-
 void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, uint32_t at)
 {
     const json_t *array = NULL;
@@ -113,7 +75,6 @@ void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, 
     if (!dr_jr_array(r, key, false, DR_KEYSEQ_VALUES_MAX, &array) || json_array_size(array) == 0) {
         return;
     }
-    make_room(s, l, json_array_size(array) + 1);
     for (size_t i = 0; r->rc == DR_OK && i < json_array_size(array); i++) {
         char where[WHERE_BYTES];
         (void)snprintf(where, sizeof where, "%.400s.%.64s[%zu]", r->path, key, i);

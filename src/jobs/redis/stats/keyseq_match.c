@@ -49,7 +49,7 @@ static bool is_value(const struct dr_keyseq *s, int32_t list, const char *text, 
         return memchr(text, '{', bytes) == NULL && memchr(text, '}', bytes) == NULL;
     }
     return list < LIST_OF_LAYOUT || is_absent(text, bytes) ||
-           dr_keyseq_has_value(&s->list[list], text, bytes);
+           dr_set_has(&s->list[list].values, text, bytes);
 }
 
 /* Cut the stem along a section's segments; value[list] is set for each dimension. */
@@ -123,7 +123,7 @@ static bool is_selected(const struct dr_keyseq *s, const struct keyseq_section *
     for (uint32_t i = 0; i < sec->dim_count; i++) {
         const uint32_t at = sec->dim[i];
         const struct keyseq_list *l = &s->list[at];
-        if (!l->is_open && !dr_keyseq_has_value(l, value[at].text, value[at].bytes)) {
+        if (!l->is_open && !dr_set_has(&l->values, value[at].text, value[at].bytes)) {
             return false;
         }
     }
@@ -170,7 +170,7 @@ static bool has_selected_service(const struct dr_keyseq *s, const char *at, cons
         }
         if (g->list == LIST_SERVICE) {
             return services->is_open ||
-                   dr_keyseq_has_value(services, at + g->head_bytes, bytes - fixed);
+                   dr_set_has(&services->values, at + g->head_bytes, bytes - fixed);
         }
         at += bytes + 1;
     }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "base/mem.h"
+#include "base/set.h"
 #include "jobs/redis/stats/keyseq.h"
 
 enum {
@@ -24,10 +25,7 @@ struct keyseq_list {
     const char *dim; /* "service": what a path calls it */
     bool is_open;    /* every value is selected, not only the listed ones */
     uint32_t count;
-    const char **text;
-    uint32_t *bytes;
-    uint32_t *slot; /* hash table: index + 1, or 0 */
-    uint32_t slot_count;
+    struct dr_set values;
     uint32_t bytes_max;
 };
 
@@ -89,7 +87,6 @@ bool dr_keyseq_period_read(enum dr_period p, const char *text, size_t bytes, int
 /* keyseq_list.c */
 /* Take over a list of texts into lists[at]; a missing one is empty. A mistake sticks in `r`. */
 void dr_keyseq_read_list(struct dr_jr *r, const char *key, struct dr_keyseq *s, uint32_t at);
-bool dr_keyseq_has_value(const struct keyseq_list *l, const char *text, size_t bytes);
 /* A text without control characters and of sane length, copied; NULL when it is none. */
 DR_MUST enum dr_code dr_keyseq_copy_text(const json_t *j, const char *where, struct dr_arena *a,
                                          const char **out, struct dr_err *err);

@@ -45,7 +45,9 @@ static size_t write_stem(struct dr_keyseq_at *at)
         if (g->list >= 0) {
             const struct keyseq_list *l = &at->seq->list[g->list];
             uint64_t index = at->index[dim++];
-            bytes = add_text(at->key, bytes, l->text[index], l->bytes[index]);
+            size_t value_bytes = 0;
+            const char *value = dr_set_key(&l->values, index, &value_bytes);
+            bytes = add_text(at->key, bytes, value, (uint32_t)value_bytes);
             bytes = add_text(at->key, bytes, g->tail, g->tail_bytes);
         }
     }

@@ -20,7 +20,7 @@ static const struct dr_choice *choice_of(const struct family_run *r)
     return r->env->undo->choice;
 }
 
-static bool has_parent_in(struct family_run *r, const struct family_counts *parents,
+static bool has_parent_in(struct family_run *r, const struct dr_set *parents,
                           const struct family_section *s, const struct dr_sql_row *row)
 {
     for (const struct family_reference *ref = s->parents; ref != NULL; ref = ref->next) {
@@ -404,10 +404,10 @@ void family_choose(struct family_run *r)
 
 void family_choose_fini(struct family_chosen *c)
 {
-    struct family_counts *const sets[] = {&c->parents, &c->rows,     &c->needed,
-                                          &c->frames,  &c->compared, &c->erased_parents};
+    struct dr_set *const sets[] = {&c->parents, &c->rows,     &c->needed,
+                                   &c->frames,  &c->compared, &c->erased_parents};
     dr_choice_fini(&c->erased);
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
-        family_counts_clear(sets[i]);
+        dr_set_fini(sets[i]);
     }
 }

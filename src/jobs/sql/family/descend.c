@@ -142,7 +142,7 @@ static void clear_children(struct family_run *r, const struct family_rows *group
 struct closure {
     struct family_rows *groups;       /* one for each table */
     struct family_rows *first, *last; /* the same rows in the order in which they were found */
-    struct family_counts seen;
+    struct dr_set seen;
 };
 
 static struct family_rows *group_of(struct family_db *db, struct closure *c, struct family_table *t)
@@ -197,7 +197,7 @@ static uint64_t find_closure(struct family_run *r, struct family_rows start, uin
         }
     }
     uint64_t size = c->seen.count;
-    family_counts_clear(&c->seen);
+    dr_set_fini(&c->seen);
     return size;
 }
 

@@ -155,7 +155,7 @@ static void release_frame(struct family_run *r)
     json_decref(r->frame.tables);
     json_decref(r->frame.witnesses);
     json_decref(r->frame.originals.groups);
-    family_counts_clear(&r->frame.originals.by_key);
+    dr_set_fini(&r->frame.originals.by_key);
     json_decref(r->before);
     r->before = NULL;
 }
@@ -366,7 +366,7 @@ static void open_writer(struct family_run *r, enum dr_archive_damage damage)
 
 /* The queue learns of this frame only if it settles a doubt. Otherwise a copy of the segment from
  * before the rollback is still complete. */
-void family_journal_end(struct family_run *r, bool is_last_void, const struct family_counts *twins)
+void family_journal_end(struct family_run *r, bool is_last_void, const struct dr_set *twins)
 {
     bool was_in_doubt = is_in_doubt(r);
     DR_AUTO(json) json_t *list = family_counts_to_json(twins);

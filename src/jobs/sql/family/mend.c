@@ -178,7 +178,7 @@ static void count_child(struct family_restorer *x, const struct family_section *
 void family_mend_begin(struct family_restorer *x, const json_t *groups,
                        const struct family_sections *all)
 {
-    family_counts_clear(&x->awaited);
+    dr_set_fini(&x->awaited);
     x->awaited_rows = x->patch_count = 0;
     if (groups == NULL || all->count == 0 || x->is_void) {
         return;
@@ -213,7 +213,7 @@ static bool awaits(const struct family_restorer *x, const struct family_referenc
 
 /* The counters of a family in several frames depend on all of them. */
 static void find_references(struct family_restorer *x, const struct family_sections *all,
-                            struct family_counts *flags)
+                            struct dr_set *flags)
 {
     for (const struct family_section *s = all->at; s < all->at + all->count; s++) {
         for (size_t i = 0; s->reset != NULL && !x->is_part && i < s->count; i++) {
@@ -227,7 +227,7 @@ static void find_references(struct family_restorer *x, const struct family_secti
 
 /* Notes the flags of the written rows. A gap spreads upwards, since children come first. */
 static void find_whole(struct family_restorer *x, const struct family_sections *all,
-                       struct family_counts *flags)
+                       struct dr_set *flags)
 {
     enum { COUNT, SPREAD, NOTE };
     for (int pass = COUNT; pass <= NOTE; pass++) {
@@ -252,7 +252,7 @@ static void find_whole(struct family_restorer *x, const struct family_sections *
 }
 
 static bool is_due(const struct family_restorer *x, const struct family_patch *p, size_t i,
-                   const struct family_counts *flags)
+                   const struct dr_set *flags)
 {
     const uint64_t identity = family_row_identity(&p->section, &p->section.row[i]);
     if (p->item[i] == NULL) {
@@ -281,7 +281,7 @@ static bool may_name_erased(const struct family_restorer *x, const struct family
 
 void family_mend(struct family_restorer *x, const struct family_sections *all, const char *personal)
 {
-    struct family_counts flags = {0};
+    DR_AUTO(set) struct dr_set flags = {0};
     struct dr_sql_part *part = family_alloc(x->db, x->patch_count, sizeof *part);
     if (x->patch_count == 0 || !family_ok(x->db)) {
         return;
@@ -296,7 +296,6 @@ void family_mend(struct family_restorer *x, const struct family_sections *all, c
         }
         part[p - x->patch] = (struct dr_sql_part){&s->shape, s->row, s->count};
     }
-    family_counts_clear(&flags);
     family_call_loader(x, part, x->patch_count, true);
     for (const struct family_patch *p = x->patch; p < x->patch + x->patch_count; p++) {
         for (size_t i = 0; family_ok(x->db) && i < p->section.count; i++) {

@@ -18,11 +18,10 @@ enum { BLOCK_BYTES = 64 * 1024 };
 struct family_table *family_model_table(struct family_model *m, const char *name)
 {
     const char *dot = strchr(name, '.');
-    struct family_table *t = json_object_get(m->qualified, name) != NULL
-                                 ? NULL
-                                 : family_table_find(m, m->database, name);
+    struct family_table *t =
+        dr_set_has_text(&m->qualified, name) ? NULL : family_table_find(m, m->database, name);
     if (t == NULL && dot != NULL && family_ok(m->db)) {
-        (void)json_object_set(m->qualified, name, json_true());
+        (void)dr_set_add_text(&m->qualified, name);
         t = family_table_find(m, dr_sql_format(&m->db->x, "%.*s", (int)(dot - name), name),
                               dot + 1);
     }
@@ -574,7 +573,6 @@ static struct family_model *create(struct family_db *db, const json_t *job, bool
     m->arena = dr_arena_create(BLOCK_BYTES);
     m->entries = json_array();
     m->warnings = dr_warnings_create(m->arena);
-    m->qualified = json_object();
     db->x.arena = m->arena;
     family_table_stamp_changing(m);
     dr_sqldb_catalog_begin();
@@ -618,7 +616,7 @@ void family_model_destroy(struct family_model *m)
     }
     json_decref(m->entries);
     json_decref(m->links);
-    json_decref(m->qualified);
+    dr_set_fini(&m->qualified);
     json_decref(m->stamps);
     dr_str_fini(&m->slices.seed);
     dr_arena_destroy(m->arena);

@@ -2,6 +2,7 @@
 /* The tables that a job reaches, the links between them, and rows of them in memory. */
 #pragma once
 
+#include "base/set.h"
 #include "jobs/sql/family/db_private.h"
 #include "sql/legal/legal.h"
 #include "sql/rows/rows.h"
@@ -130,12 +131,12 @@ struct family_model {
     size_t table_count;
     struct family_table *order[FAMILY_TABLES_MAX]; /* the purged ones, children first */
     size_t order_count;
-    bool is_whole;     /* all rows of the chosen tables go; see whole.c */
-    json_t *entries;   /* owns those of the layouts */
-    json_t *links;     /* NULL until a frame needs them */
-    json_t *qualified; /* as keys: names that have turned out to be SCHEMA.TABLE */
-    json_t *stamps;    /* by SCHEMA.TABLE, of the tables in db->changing */
-    bool has_reached;  /* census: the sets of reached rows are those of the chosen ones */
+    bool is_whole;           /* all rows of the chosen tables go; see whole.c */
+    json_t *entries;         /* owns those of the layouts */
+    json_t *links;           /* NULL until a frame needs them */
+    struct dr_set qualified; /* names that have turned out to be SCHEMA.TABLE */
+    json_t *stamps;          /* by SCHEMA.TABLE, of the tables in db->changing */
+    bool has_reached;        /* census: the sets of reached rows are those of the chosen ones */
     struct dr_warnings *warnings;
     bool has_inline_sets;  /* census: there are no temporary tables; see inline_sets.c */
     bool is_incomplete;    /* those sets have outgrown their limits */
@@ -325,22 +326,12 @@ bool family_census_has(struct family_model *m, const struct family_table *t, con
 
 /* ---- counts.c ---- */
 
-/* A number for each hash; 0 for those that it lacks. Zeroed, it is empty. The hash 0 stands for no
- * row, and is never stored. */
-struct family_counts {
-    struct family_slot {
-        uint64_t hash, number;
-    } * slot;
-    size_t count, room;
-};
-uint64_t family_counts_get(const struct family_counts *c, uint64_t hash);
-void family_counts_set(struct family_db *db, struct family_counts *c, uint64_t hash,
-                       uint64_t number);
-bool family_counts_add(struct family_db *db, struct family_counts *c,
-                       uint64_t hash);             /* true: it is new */
-void family_counts_clear(struct family_counts *c); /* releases its memory */
-json_t *family_counts_to_json(const struct family_counts *c);
-void family_counts_from_json(struct family_db *db, const json_t *list, struct family_counts *c);
+/* A number for each hash; 0 for an absent one. The hash 0 means no row, and is never stored. */
+uint64_t family_counts_get(const struct dr_set *c, uint64_t hash);
+void family_counts_set(struct family_db *db, struct dr_set *c, uint64_t hash, uint64_t number);
+bool family_counts_add(struct family_db *db, struct dr_set *c, uint64_t hash); /* true: it is new */
+json_t *family_counts_to_json(const struct dr_set *c);
+void family_counts_from_json(struct family_db *db, const json_t *list, struct dr_set *c);
 
 /* ---- rows.c ---- */
 

@@ -26,7 +26,7 @@ bool family_may_get_orphans(const struct family_run *r, const struct family_tabl
 static struct family_rows gone_of(struct family_run *r, const struct family_rows *keys)
 {
     struct family_table *t = keys->table;
-    struct family_counts there = {0};
+    DR_AUTO(set) struct dr_set there = {0};
     struct family_rows gone = {.table = t};
     struct family_rows present = family_handles(&r->db, t, family_by_key(&r->db, keys), "");
     for (size_t i = 0; i < present.count; i++) {
@@ -37,7 +37,6 @@ static struct family_rows gone_of(struct family_run *r, const struct family_rows
             family_rows_add(&r->db, &gone, keys->at[i]);
         }
     }
-    family_counts_clear(&there);
     return gone;
 }
 

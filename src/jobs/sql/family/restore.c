@@ -15,11 +15,11 @@ void family_restorer_init(struct family_restorer *x, struct family_db *db,
 
 void family_restorer_fini(struct family_restorer *x)
 {
-    struct family_counts *const sets[] = {&x->lost,         &x->present,    &x->missing,
-                                          &x->assumed,      &x->reset_rows, &x->twins,
-                                          &x->family_twins, &x->awaited,    &x->studied};
+    struct dr_set *const sets[] = {&x->lost,         &x->present,    &x->missing,
+                                   &x->assumed,      &x->reset_rows, &x->twins,
+                                   &x->family_twins, &x->awaited,    &x->studied};
     for (size_t i = 0; i < sizeof sets / sizeof sets[0]; i++) {
-        family_counts_clear(sets[i]);
+        dr_set_fini(sets[i]);
     }
     dr_sql_loader_destroy(x->loader);
     json_decref(x->reset_columns);
@@ -302,7 +302,7 @@ static void restore_in_pieces(struct family_restorer *x, const struct family_sec
         family_twins_add(x, &piece, &x->piece_twins);
         commit_piece(x);
     }
-    family_counts_clear(&x->piece_twins);
+    dr_set_fini(&x->piece_twins);
 }
 
 static void undo_resets_in_pieces(struct family_restorer *x, const struct family_sections *all)
@@ -370,6 +370,6 @@ void family_restore(struct family_restorer *x, const struct family_sections *all
     if (is_dry) {
         assume_frame(x, all);
     }
-    family_counts_clear(&x->present);
-    family_counts_clear(&x->missing);
+    dr_set_fini(&x->present);
+    dr_set_fini(&x->missing);
 }

@@ -46,7 +46,7 @@ struct family_restorer {
     json_t *purged, *earlier; /* see dr_sql_load; NULL in a rehearsal */
     bool had_triggers;
     bool has_triggers; /* for INSERT, in one of the `studied` tables */
-    struct family_counts studied;
+    struct dr_set studied;
     /* Is told each row that stays out. `marks`, if not NULL, has what the row added to `lost`. */
     void (*list)(void *arg, const struct family_section *s, const struct dr_reject *reject,
                  json_t *marks);
@@ -63,19 +63,19 @@ struct family_restorer {
     uint64_t undone, written;
     uint64_t committed; /* of those written, in pieces */
     /* References, by their hashes. */
-    struct family_counts lost;    /* rows that stayed out, with 1 + their dr_fate */
-    struct family_counts present; /* parents of this frame, and others that were looked up */
-    struct family_counts missing; /* parents that were looked up for this frame in vain */
-    struct family_counts assumed; /* dry run: rows that earlier frames would have put back */
+    struct dr_set lost;    /* rows that stayed out, with 1 + their dr_fate */
+    struct dr_set present; /* parents of this frame, and others that were looked up */
+    struct dr_set missing; /* parents that were looked up for this frame in vain */
+    struct dr_set assumed; /* dry run: rows that earlier frames would have put back */
     /* Rows that were reset, and their columns as {TABLE: {COLUMN: SQL}}; see resets.c. */
-    struct family_counts reset_rows;
+    struct dr_set reset_rows;
     json_t *reset_columns;
     /* Rows without a key that must be there beside those of the frame at hand; see twins.c. */
-    struct family_counts twins, family_twins, piece_twins;
+    struct dr_set twins, family_twins, piece_twins;
     /* The original values in the frame at hand, and its missing rows by parent; see mend.c. */
     struct family_patch *patch;
     size_t patch_count;
-    struct family_counts awaited;
+    struct dr_set awaited;
     uint64_t awaited_rows;
 };
 
@@ -137,7 +137,7 @@ void family_lose(struct family_restorer *x, const struct family_section *s,
 void family_twins_set(struct family_restorer *x, struct family_section *s);
 /* Counts the rows without a key. */
 void family_twins_add(struct family_restorer *x, const struct family_section *s,
-                      struct family_counts *counts);
+                      struct dr_set *counts);
 
 /* ---- resets.c ---- */
 

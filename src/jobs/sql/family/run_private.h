@@ -29,8 +29,8 @@ struct family_originals {
     struct family_original *at;
     size_t count, room;
     uint64_t bytes;
-    struct family_counts by_key; /* 1 + the position in `at` */
-    json_t *groups;              /* for the manifest, or NULL */
+    struct dr_set by_key; /* 1 + the position in `at` */
+    json_t *groups;       /* for the manifest, or NULL */
 };
 
 /* What the open transaction has done. */
@@ -62,7 +62,7 @@ struct family_walk {
     uint64_t undone, written;               /* by this batch */
     uint64_t rejected[DR_FATE_DAMAGED + 1]; /* by this batch */
     json_t *todays_links;                   /* for format 1, */
-    struct family_counts tables_met;        /* and the tables whose renaming they allow for */
+    struct dr_set tables_met;               /* and the tables whose renaming they allow for */
     bool lacks_named_locks;
     bool has_split_family; /* over several frames */
 };
@@ -70,14 +70,14 @@ struct family_walk {
 /* The rows of a restore, by their hashes; see choose.c. */
 struct family_chosen {
     bool is_ready;
-    struct family_counts parents;  /* the values by which children refer to chosen rows */
-    struct family_counts rows;     /* their identities, in tables that also have changed rows */
-    struct family_counts needed;   /* other rows that they depend on */
-    struct family_counts frames;   /* 1 + the number of each frame that has chosen rows */
-    struct family_counts compared; /* tables */
-    uint64_t progress;             /* that the next frame of a pass must not exceed */
-    struct dr_choice erased;       /* rows of erased people, which a rollback leaves out as well */
-    struct family_counts erased_parents; /* the values by which children refer to those */
+    struct dr_set parents;        /* the values by which children refer to chosen rows */
+    struct dr_set rows;           /* their identities, in tables that also have changed rows */
+    struct dr_set needed;         /* other rows that they depend on */
+    struct dr_set frames;         /* 1 + the number of each frame that has chosen rows */
+    struct dr_set compared;       /* tables */
+    uint64_t progress;            /* that the next frame of a pass must not exceed */
+    struct dr_choice erased;      /* rows of erased people, which a rollback leaves out as well */
+    struct dr_set erased_parents; /* the values by which children refer to those */
     uint64_t left_out;
 };
 
@@ -146,7 +146,7 @@ bool family_journal_has_lost_commits(struct family_run *r);
 /* After that, whether the last transaction was in doubt and did not commit. Corrects r->state. */
 bool family_journal_is_last_void(struct family_run *r);
 /* After that, records the answer, that a rollback has begun, and the twins that it has found. */
-void family_journal_end(struct family_run *r, bool is_last_void, const struct family_counts *twins);
+void family_journal_end(struct family_run *r, bool is_last_void, const struct dr_set *twins);
 /* Starts an empty frame. */
 void family_frame_begin(struct family_run *r);
 /* The schema of the frame. Release it with json_decref. */

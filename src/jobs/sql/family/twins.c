@@ -44,7 +44,7 @@ void family_twins_set(struct family_restorer *x, struct family_section *s)
 }
 
 void family_twins_add(struct family_restorer *x, const struct family_section *s,
-                      struct family_counts *counts)
+                      struct dr_set *counts)
 {
     const uint64_t *hash = hash_rows(x, s);
     for (size_t i = 0; hash != NULL && i < s->count; i++) {

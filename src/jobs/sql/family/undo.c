@@ -286,7 +286,7 @@ static void count_twins(struct family_run *r, const struct family_entry *e,
         return;
     }
     if (!dr_json_get_flag(before, "begun")) {
-        family_counts_clear(&x->family_twins);
+        dr_set_fini(&x->family_twins);
     }
     if (!is_late && !dr_json_get_flag(before, "begun")) {
         return;
@@ -639,5 +639,5 @@ void family_undo_close(struct family_run *r)
     family_choose_fini(&r->chosen);
     json_decref(r->walk.state);
     json_decref(r->walk.todays_links);
-    family_counts_clear(&r->walk.tables_met);
+    dr_set_fini(&r->walk.tables_met);
 }
