@@ -6,9 +6,17 @@
 #include "store/legal_hold.h"
 
 extern const struct dr_store_purge dr_s3_purge;
+static const struct dr_store_exemption exemptions[] = {
+    {"filters indexes", "objects have no fields"},
+    {"nodes collections chunks epochs brakes", "a bucket shows no layout or load"},
+    {"commands drops", "a purge only deletes objects"},
+    {"totals", "a total would need a listing of the whole bucket"},
+    {0}};
+
 const struct dr_store_description dr_s3_description = {
     .name = "s3",
     .title = "S3",
+    .exemptions = exemptions,
     .url = {.schemes = "s3"},
     .nouns = {"bucket", "BUCKET", "objects"},
     .holds = &(const struct dr_store_holds){"keys prefixes", .has_stable_identity = true},

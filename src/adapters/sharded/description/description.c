@@ -5,9 +5,16 @@
 #include "adapters/sharded/sharded_store.h"
 #include "store/legal_hold.h"
 
+static const struct dr_store_exemption exemptions[] = {
+    {"filters indexes", "an SQL expression selects the rows"},
+    {"chunks epochs", "every call follows the current map"},
+    {"commands drops", "only table jobs change the shards"},
+    {0}};
+
 const struct dr_store_description dr_sharded_description = {
     .name = "catalog",
     .title = "Sharded tables",
+    .exemptions = exemptions,
     .url = {.schemes = DR_SHARDED_SCHEME},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &(const struct dr_store_holds){"table where", .spans_sql_stores = true},
