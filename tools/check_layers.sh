@@ -41,8 +41,8 @@ function may_use_adapter(header) {
         (path == "drover/main.c" && header == "adapters/adapters.h") ||
         # These kinds manage Qdrant itself, which needs no client library.
         (path ~ /^jobs\/qdrant\// && header ~ /^adapters\/qdrant\//) ||
-        # These share the form of an archived object with its adapter.
-        (path ~ /^(jobs\/s3_purge\/|archive\/rows\/objects\.c)/ && header == "adapters/objects/objects.h")
+        # It shares the form of an archived object with its adapter.
+        (path ~ /^jobs\/s3_purge\// && header == "adapters/objects/objects.h")
 }
 
 function check_own(header,    other) {

@@ -44,11 +44,6 @@ const struct dr_store_ops *dr_store_mongodb_ops(void)
     return LOAD(&mongodb, dr_store_mongodb_ops, &missing_store);
 }
 
-const struct dr_store_ops *dr_store_mongodb_srv_ops(void)
-{
-    return LOAD(&mongodb, dr_store_mongodb_srv_ops, &missing_store);
-}
-
 /* The archive's writer asks for each document, so the symbol is looked up only once. */
 const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err)
 {

@@ -30,7 +30,9 @@
 #include <text/api/page/style.css.h>
 
 #include "api/api_private.h"
+#include "archive/rows/decoder.h"
 #include "base/version.h"
+#include "store/description.h"
 
 #define SCRIPT "text/javascript; charset=utf-8"
 
@@ -62,6 +64,7 @@ static const struct {
     {"/page/policy.js", SCRIPT, policy_js},
     {"/page/rows.js", SCRIPT, rows_js},
     {"/page/steps.js", SCRIPT, steps_js},
+    {"/page/stores.js", SCRIPT, NULL}, /* add_stores writes it */
 };
 
 /* Trusted types without a policy: no script can turn a string into markup. */
@@ -69,6 +72,18 @@ static const char policy[] =
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
     "require-trusted-types-for 'script'; trusted-types 'none'";
+
+static void add_stores(struct dr_str *out)
+{
+    dr_str_add(out, "export const STORES = [\n");
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
+        if ((*s)->decoder != NULL) {
+            dr_str_addf(out, "{name: '%s', title: `%s`, encoding: '%s'},\n", (*s)->name,
+                        (*s)->title, (*s)->decoder->encoding);
+        }
+    }
+    dr_str_add(out, "];\n");
+}
 
 bool dr_page_answer(struct dr_call *c, const char *path)
 {
@@ -81,7 +96,11 @@ bool dr_page_answer(struct dr_call *c, const char *path)
     }
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         if (strcmp(files[i].path, path) == 0) {
-            dr_str_add(&c->text, files[i].text);
+            if (files[i].text != NULL) {
+                dr_str_add(&c->text, files[i].text);
+            } else {
+                add_stores(&c->text);
+            }
             c->content_type = files[i].type;
             c->policy = policy;
             c->status = MHD_HTTP_OK;

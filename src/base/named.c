@@ -14,6 +14,7 @@
 #include "base/str.h"
 #include "base/text.h"
 #include "base/url.h"
+#include "base/url_rules.h"
 #include "base/words.h"
 
 enum { URL_BYTES = 4096, PASSWORD_BYTES_MAX = 16384, LENT_MAX = 4096 };
@@ -272,8 +273,8 @@ static void dr_auto_wiped(struct dr_str *s)
  * other option could send the password elsewhere. */
 static bool may_add(struct dr_url_part option, const char *url)
 {
-    /* In a Redis URL the host follows the last @, even if that stands in an option. */
-    if (dr_url_engine(url) != NULL && strcmp(dr_url_engine(url), "redis") == 0) {
+    /* The host then follows the last @, even if that stands in an option. */
+    if (dr_url_rules(url)->has_raw_password) {
         return false;
     }
     const struct dr_url_part name = dr_url_next(&option, '=');
@@ -295,7 +296,7 @@ static void begin_option(struct dr_str *url)
 {
     const char *text = dr_str_text(url);
     const bool needs_slash =
-        dr_starts_with(text, "mongodb") && dr_url_split(text, true).path.at == NULL;
+        dr_url_rules(text)->needs_slash && dr_url_split(text, true).path.at == NULL;
     dr_str_add(url, strchr(text, '?') != NULL ? "&" : needs_slash ? "/?" : "?");
 }
 

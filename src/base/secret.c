@@ -12,10 +12,12 @@
 #include <assert.h>
 #include <ctype.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/url.h"
+#include "base/url_rules.h"
 
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
@@ -213,23 +215,23 @@ static const char *login_limit(const struct word *w, const char *from)
     return at;
 }
 
+static const struct dr_url_rules *rules_of(const char *scheme, const char *scheme_end)
+{
+    char url[32];
+    (void)snprintf(url, sizeof url, "%.*s:", (int)(scheme_end - scheme), scheme);
+    return dr_url_rules(url);
+}
+
 /* Elsewhere, what stands alone before the @ is likely a password or a token. */
 static bool names_user_alone(const char *from, const char *scheme_end)
 {
-    static const char *const schemes[] = {"postgres", "postgresql", "pg",       "mysql",
-                                          "mariadb",  "mongodb",    "manticore"};
     const char *scheme = scheme_end;
     while (scheme > from && (isalnum((unsigned char)scheme[-1]) || is_one_of(scheme[-1], "+_"))) {
         scheme--;
     }
     scheme_end = find_any(scheme, scheme_end, "+"); /* +srv, +psycopg2 */
-    for (size_t i = 0; i < COUNT(schemes); i++) {
-        if ((size_t)(scheme_end - scheme) == strlen(schemes[i]) &&
-            starts_with(scheme, scheme_end, schemes[i])) {
-            return true;
-        }
-    }
-    return false;
+    return rules_of(scheme, scheme_end)->allows_user_alone ||
+           (scheme_end - scheme == 2 && starts_with(scheme, scheme_end, "pg"));
 }
 
 /* The @ that ends the login which begins at `login`, or NULL. It may be in a later word, unless
@@ -274,14 +276,6 @@ static struct span find_after_scheme(const struct word *w, const char *login, bo
     return (struct span){bad == NULL ? NULL : bad + 1, upto};
 }
 
-static bool is_database_scheme(const char *name, const char *colon)
-{
-    char scheme[sizeof "mongodb+srv:"] = "";
-    const size_t bytes = (size_t)(colon + 1 - name);
-    memcpy(scheme, name, bytes < sizeof scheme ? bytes : 0);
-    return dr_url_engine(scheme) != NULL;
-}
-
 /* Other words have a colon and an @ too: "api:ann@example.com" names a caller, and a database says
  * "db1:3306/shop: access denied for 'app'@'host'". */
 static struct span find_without_scheme(const struct word *w)
@@ -312,7 +306,7 @@ static struct span find_without_scheme(const struct word *w)
     if (sign != NULL) {
         return (struct span){colon + 1, sign};
     }
-    if (!has_number && is_database_scheme(name, colon)) { /* postgres:/user:PASSWORD */
+    if (!has_number && rules_of(name, colon)->schemes != NULL) { /* postgres:/user:PASSWORD */
         return find_after_scheme(w, skip_any(colon + 1, w->upto, "/"), true);
     }
     return (struct span){0};

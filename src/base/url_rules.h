@@ -7,9 +7,11 @@
 enum { DR_STORES_MAX = 24 };
 
 struct dr_url_rules {
-    const char *schemes;           /* separated by spaces */
-    const char *port;              /* the default, as ":5432"; NULL if the URL names no server */
+    const char *schemes; /* separated by spaces */
+    const char *port;    /* the default, as ":5432"; NULL only with is_file or host_is_database */
     const char *password_variable; /* read if the URL has no password; may be NULL */
+    bool is_file;                  /* a local path follows the scheme */
+    bool host_is_database;         /* as a bucket is; such a URL has no parameters */
     bool allows_driver;            /* also "jdbc:SCHEME:" and "SCHEME+DRIVER:" */
     bool allows_user_alone;        /* otherwise "//WORD@host" is hidden as a secret */
     bool has_raw_password;         /* it may contain "?", so the host follows the last @ */

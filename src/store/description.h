@@ -4,6 +4,8 @@
  * left out. Fields say what a store can do or needs, never which store it is. Any thread. */
 #pragma once
 
+#include "base/clock.h"
+#include "base/json.h"
 #include "base/url_rules.h"
 
 struct dr_nouns {
@@ -17,19 +19,52 @@ struct dr_store_exemption {
     const char *promise, *reason;
 };
 
+/* What the words of dr_store_identity.database prove. All zero: a difference proves nothing. */
+struct dr_identity_rules {
+    /* Prefixes, separated by spaces, of the words whose change shows another database. */
+    const char *lasting;
+    bool is_server_wide; /* a job can reach the same table through any database of the server */
+    bool (*ends_at_restart)(const char *words); /* may be NULL */
+};
+
+/* Where a restore may write in a store without SQL. Without `create` or `prerequisite`, items can
+ * only go back under their own name. */
+struct dr_restore_rules {
+    json_t *(*create)(const char *collection); /* the document of a DR_DO_DOCUMENT command */
+    const char *prerequisite;   /* the user must create the target with these: "the vectors" */
+    const char *into_advice;    /* what to do instead of "into" */
+    const char *login_database; /* if set, any other path in --url chooses the database */
+};
+
+/* What the adapter's `outline` lists (sql/table/outline.h). */
+enum dr_outline_form { DR_OUTLINE_NONE, DR_OUTLINE_COLLECTIONS, DR_OUTLINE_PREFIXES };
+
 struct dr_store_description {
     const char *name;  /* as dr_url_engine returns it and records store it: "postgres" */
     const char *title; /* "PostgreSQL" */
     const char *part;  /* of the build (base/build.h), if that has another name */
     bool is_internal;  /* users never type its scheme, and dr_url_engine does not know it */
+    unsigned rank;     /* higher ones come first in menus and guesses */
     struct dr_url_rules url;
+    const char *url_marks; /* as in care/access/marks.txt; other parameters need the role admin */
+    const char
+        *example_url; /* stands in for an unknown name when a policy is checked; may be NULL */
+    /* Optional. Names a password that the client would take from files, or returns NULL. */
+    const char *(*find_default_password)(void);
+    struct dr_identity_rules identity;
+    struct dr_restore_rules restore;
+    enum dr_outline_form outline;
+    /* Optional. A job's "filter" for "a and b", or "a and not b". `a` may be NULL. Without it, an
+     * edited filter of a policy needs approval. */
+    json_t *(*join_filters)(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now);
     struct dr_nouns nouns;
     /* Loads the adapter. NULL if the build leaves it out. */
     const struct dr_store_ops *(*ops)(void);
     const struct dr_store_exemption *exemptions; /* ends with {0}; may be NULL */
 
     /* Each topic has a header of its own. NULL: the store does not have that feature. */
-    const struct dr_sql_traits *sql;
+    const struct dr_sql_traits *sql;    /* sql/text/traits.h */
+    const struct rows_decoder *decoder; /* archive/rows/decoder.h; SQL rows need none */
     const struct dr_store_holds *holds;
     const struct dr_store_purge *purge;
     const struct dr_store_subject *subject;
@@ -37,7 +72,7 @@ struct dr_store_description {
 
 /* Keeps the pointer. Call it before any thread starts. */
 void dr_store_add(const struct dr_store_description *store);
-/* All stores in the order of registration, followed by NULL. */
+/* All stores by rank, followed by NULL. */
 const struct dr_store_description *const *dr_store_descriptions(void);
 /* By a URL or "SCHEME:". NULL for an unknown store, and for NULL. */
 const struct dr_store_description *dr_store_describe(const char *url);

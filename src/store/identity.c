@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/url.h"
+#include "store/description.h"
 
 enum { RUN, INSTALLATION, HOST, SERVER_ID, STARTED, MAY_BE_STANDBY, FACT_COUNT };
 enum { WAL_STARTED = 1, WAL_NOW, WAL_WRITABLE_SINCE, WAL_TIMELINE, WAL_POSITION };
@@ -63,8 +64,6 @@ static bool is_copy(const uint64_t *planned, const uint64_t *found)
 /* An SQLite file is known by its path, since a backup that is copied there gets a new inode. */
 bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char *found)
 {
-    static const char *const lasting[] = {
-        "postgresql:", "redis:", "qdrant:", "mongodb-set:", "mongodb-cluster:", "mongodb-server:"};
     uint64_t before[FACT_COUNT], now[FACT_COUNT];
     if (read_facts(planned, " " DR_IDENTITY_WAL, before) &&
         read_facts(found, " " DR_IDENTITY_WAL, now) && is_copy(before, now)) {
@@ -78,9 +77,13 @@ bool dr_identity_is_other(const char *planned, dr_wall_ms planned_at, const char
     bool is_other = read_facts(planned, " " DR_IDENTITY_SERVER, before) &&
                     read_facts(found, " " DR_IDENTITY_SERVER, now) &&
                     is_other_server(before, planned_at, now);
-    for (size_t i = 0; i < sizeof lasting / sizeof lasting[0]; i++) {
-        is_other =
-            is_other || (strstr(planned, lasting[i]) != NULL && strstr(found, lasting[i]) != NULL);
+    for (const struct dr_store_description *const *s = dr_store_descriptions(); *s != NULL; s++) {
+        const char *lasting = dr_or_empty((*s)->identity.lasting);
+        for (struct dr_url_part rest = {lasting, strlen(lasting)}; !is_other && rest.len > 0;) {
+            const struct dr_url_part prefix = dr_url_next(&rest, ' ');
+            is_other = memmem(planned, strlen(planned), prefix.at, prefix.len) != NULL &&
+                       memmem(found, strlen(found), prefix.at, prefix.len) != NULL;
+        }
     }
     return is_other && !dr_identity_shares_word(planned, found);
 }

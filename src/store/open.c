@@ -22,8 +22,14 @@ void dr_store_add(const struct dr_store_description *store)
 {
     const size_t used = strlen(schemes);
     assert(store_count < DR_STORES_MAX && store->nouns.items != NULL);
-    stores[store_count++] = store;
+    size_t i = store_count++;
+    for (; i > 0 && stores[i - 1]->rank < store->rank; i--) {
+        stores[i] = stores[i - 1];
+    }
+    stores[i] = store;
     if (!store->is_internal) {
+        /* Otherwise care/access could not tell what its URLs reach. */
+        assert(store->url.port != NULL || store->url.is_file || store->url.host_is_database);
         dr_url_register(store->name, &store->url);
     }
     if (!store->is_internal && store->ops != NULL) {

@@ -36,30 +36,36 @@ static void rest(void *impl)
     mongodb_live_close(impl);
 }
 
-#define MONGODB_OPS(name)                                                                          \
-    {                                                                                              \
-        .scheme = (name),                                                                          \
-        .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |             \
-               DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,   \
-        .open = open_store, .close = mongodb_close, .survey = mongodb_survey,                      \
-        .survey_spec = mongodb_survey_spec, .epoch = mongodb_epoch, .health = mongodb_health,      \
-        .count = mongodb_follow_count, .scan = mongodb_follow_scan, .erase = mongodb_follow_erase, \
-        .probe = mongodb_probe, .restore = mongodb_restore, .run = mongodb_command,                \
-        .legacy = DR_LEGACY_MONGODB, .publish = mongodb_publish, .take = mongodb_follow_take,      \
-        .confirm = confirm, .identify = mongodb_identify, .recreate = mongodb_recreate,            \
-        .check_undo = mongodb_check_undo, .rest = rest, .outline = mongodb_outline,                \
-        .legal = &mongodb_legal_ops, .attached = mongodb_gridfs_attached,                          \
-    }
-
-static const struct dr_store_ops plain_ops = MONGODB_OPS("mongodb");
-static const struct dr_store_ops srv_ops = MONGODB_OPS("mongodb+srv");
+static const struct dr_store_ops ops = {
+    .scheme = "mongodb",
+    .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
+           DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,
+    .open = open_store,
+    .close = mongodb_close,
+    .survey = mongodb_survey,
+    .survey_spec = mongodb_survey_spec,
+    .epoch = mongodb_epoch,
+    .health = mongodb_health,
+    .count = mongodb_follow_count,
+    .scan = mongodb_follow_scan,
+    .erase = mongodb_follow_erase,
+    .probe = mongodb_probe,
+    .restore = mongodb_restore,
+    .run = mongodb_command,
+    .legacy = DR_LEGACY_MONGODB,
+    .publish = mongodb_publish,
+    .take = mongodb_follow_take,
+    .confirm = confirm,
+    .identify = mongodb_identify,
+    .recreate = mongodb_recreate,
+    .check_undo = mongodb_check_undo,
+    .rest = rest,
+    .outline = mongodb_outline,
+    .legal = &mongodb_legal_ops,
+    .attached = mongodb_gridfs_attached,
+};
 
 const struct dr_store_ops *dr_store_mongodb_ops(void)
 {
-    return &plain_ops;
-}
-
-const struct dr_store_ops *dr_store_mongodb_srv_ops(void)
-{
-    return &srv_ops;
+    return &ops;
 }

@@ -13,5 +13,4 @@
 #include "store/store.h"
 
 const struct dr_store_ops *dr_store_mongodb_ops(void);
-const struct dr_store_ops *dr_store_mongodb_srv_ops(void); /* mongodb+srv:// */
 const struct dr_document_ops *dr_store_mongodb_documents(struct dr_err *err);

@@ -185,23 +185,9 @@ const struct dr_store_ops *dr_store_mysql_ops(void)
     return &ops;
 }
 
-const struct dr_store_ops *dr_store_mariadb_ops(void)
-{
-    static const struct dr_store_ops ops =
-        OPS("mariadb", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
-    return &ops;
-}
-
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
     static const struct dr_store_ops ops =
         OPS("postgres", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
-    return &ops;
-}
-
-const struct dr_store_ops *dr_store_postgresql_ops(void)
-{
-    static const struct dr_store_ops ops =
-        OPS("postgresql", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
     return &ops;
 }

@@ -13,6 +13,4 @@
 #include "store/store.h"
 
 const struct dr_store_ops *dr_store_mysql_ops(void);
-const struct dr_store_ops *dr_store_mariadb_ops(void);
 const struct dr_store_ops *dr_store_postgres_ops(void);
-const struct dr_store_ops *dr_store_postgresql_ops(void);

@@ -4,9 +4,10 @@
 import {request} from './api.js';
 import {dialog, field, h, saveBlob} from './dom.js';
 import {capital, count} from './format.js';
+import {STORES} from './stores.js';
 
 const FORMATS = {csv: 'CSV', jsonl: 'JSON Lines', parquet: 'Parquet', sql: 'SQL', bson: 'BSON, for mongorestore'};
-const NOT_FOR = {mongodb: ['sql'], redis: ['sql', 'bson'], s3: ['sql', 'bson']};
+const FOR_ALL = ['csv', 'jsonl', 'parquet'];
 
 async function receive(response, onBytes) {
   let bytes = 0;
@@ -25,7 +26,8 @@ async function receive(response, onBytes) {
 
 /** `selection` has `words` for people, and `text(more)`, the request's body with the members of `more`. */
 export function askForDownload(id, table, selection, isDamaged) {
-  const formats = Object.keys(FORMATS).filter(name => !(NOT_FOR[table.engine] ?? ['bson']).includes(name));
+  const own = STORES.find(store => store.name === table.engine)?.encoding ?? 'sql';
+  const formats = Object.keys(FORMATS).filter(name => FOR_ALL.includes(name) || name === own);
   const format = h('select', {autofocus: true}, formats.map(value => h('option', {value}, FORMATS[value])));
   const [exact, partial] = [0, 1].map(() => h('input', {type: 'checkbox'}));
   const exactField = field('Exact values', exact, 'Otherwise text that a spreadsheet would run as a formula gets an apostrophe');

@@ -6,12 +6,13 @@ import {VERBATIM, button, card, dialog, field, form, h} from './dom.js';
 import {capital, title} from './format.js';
 import {planView} from './plan.js';
 import {sampleView} from './rows.js';
+import {STORES} from './stores.js';
 
 const SAMPLE_ROWS = 10;
 const NAMES_SHOWN = 5;
 // By the first word of a kind's name. All other kinds are under ''.
-const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ['mongodb', 'MongoDB'], ['redis', 'Redis'], ['qdrant', 'Qdrant'],
-  ['s3', 'S3'], ['table', 'Sharded tables']]);
+const GROUPS = new Map([['sql', 'SQL databases'], ['', 'Any store'], ...STORES.map(store => [store.name, store.title]),
+  ['table', 'Sharded tables']]);
 const EVERYDAY = ['purge', 'update', 'mask', 'erase', 'restore'];
 
 function inputFor({name, type, repeatable, required, placeholder}) {

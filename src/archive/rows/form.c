@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/words.h"
+#include "store/description.h"
 
 enum { VALUES_HEAD_BYTES = 5 };
 
@@ -120,11 +121,12 @@ static enum dr_code add_sections(struct rows_contents *c, const json_t *sections
 static enum dr_code add_decoded_run(struct rows_contents *c, const char *encoding,
                                     const json_t *context, struct dr_err *err)
 {
-    const struct rows_decoder *const *decoder = rows_decoders;
-    while (*decoder != NULL && strcmp((*decoder)->encoding, encoding) != 0) {
-        decoder++;
+    const struct dr_store_description *const *store = dr_store_descriptions();
+    while (*store != NULL &&
+           ((*store)->decoder == NULL || strcmp((*store)->decoder->encoding, encoding) != 0)) {
+        store++;
     }
-    if (*decoder == NULL) {
+    if (*store == NULL) {
         return dr_fail(err, DR_UNSUPPORTED,
                        "items in the encoding \"%.40s\" cannot be read as rows by this drover",
                        encoding);
@@ -132,7 +134,7 @@ static enum dr_code add_decoded_run(struct rows_contents *c, const char *encodin
     struct rows_form *form = dr_arena_alloc(c->arena, sizeof *form);
     *form = (struct rows_form){.hash = rows_hash(c->text.data, c->text.len),
                                .encoding = ROWS_DECODED,
-                               .decoder = *decoder};
+                               .decoder = (*store)->decoder};
     c->run[c->run_count++] = (struct rows_run){form, 0};
     return form->decoder->describe(c->schema, context, c->arena, &form->archived, err);
 }

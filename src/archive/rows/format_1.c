@@ -3,6 +3,7 @@
  * statement read a frame's rows, so they are all alike. One thread per object. */
 #include "archive/rows/rows_private.h"
 #include "base/words.h"
+#include "store/description.h"
 
 #include <string.h>
 
@@ -151,10 +152,9 @@ static enum dr_code add_collection(struct rows_contents *c, const json_t *contex
                                    const struct dr_archive_item *first, struct dr_err *err)
 {
     struct rows_scratch scratch = {0};
-    for (const struct rows_decoder *const *decoder = rows_decoders; *decoder != NULL; decoder++) {
-        if (dr_starts_with(url, (*decoder)->url_prefix)) {
-            return add_decoded(c, *decoder, context, err);
-        }
+    const struct dr_store_description *store = dr_store_describe(url);
+    if (store != NULL && store->decoder != NULL) {
+        return add_decoded(c, store->decoder, context, err);
     }
     if (url[0] != '\0' && rows_engine_of(url)[0] == '\0') {
         return dr_fail(err, DR_UNSUPPORTED, "items of a %.*s store cannot be read as rows",

@@ -7,6 +7,7 @@
 #include "base/url.h"
 #include "care/access/access_private.h"
 #include "engine/key.h"
+#include "store/description.h"
 
 static bool names_scope(struct dr_url_part heading, const char *scope)
 {
@@ -31,7 +32,9 @@ size_t access_list(const char *scope, const char *name, size_t count_max,
 {
     size_t count = 0;
     bool is_in_scope = false;
-    for (struct dr_url_part rest = {marks_txt, strlen(marks_txt)}; rest.len > 0;) {
+    const struct dr_store_description *store = dr_store_describe_name(scope);
+    const char *text = store != NULL && store->url_marks != NULL ? store->url_marks : marks_txt;
+    for (struct dr_url_part rest = {text, strlen(text)}; rest.len > 0;) {
         struct dr_url_part line = dr_url_next(&rest, '\n');
         if (line.at[0] == '[' || line.at[0] == '#') {
             is_in_scope = line.at[0] == '[' && names_scope(line, scope);

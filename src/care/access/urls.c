@@ -3,7 +3,6 @@
  * it is configured for. Any thread. */
 #include <ctype.h>
 #include <limits.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,38 +20,23 @@
 #include "engine/queue/documents.h"
 #include "engine/request/paths.h"
 #include "sql/db/sqldb_url.h"
+#include "sql/text/traits.h"
 #include "store/sharded.h"
 
-enum { WHAT_BYTES = 256, URL_BYTES_MAX = 4096, PASSWD_BYTES = 4096 };
-
-/* `variable` holds the password for a URL that has none. */
-static const struct engine {
-    const char *name, *port, *variable;
-} engines[] = {{"postgres", ":5432", "PGPASSWORD"},
-               {"mysql", ":3306", "MYSQL_PWD"},
-               {"qdrant", ":6333", "QDRANT_API_KEY"},
-               {"redis", ":6379", NULL},
-               {"mongodb", ":27017", NULL},
-               {"manticore", ":9306", NULL},
-               {0}};
+enum { WHAT_BYTES = 256, URL_BYTES_MAX = 4096 };
 
 /* What a URL touches. */
 struct reach {
-    const struct engine *engine;
+    const struct dr_store_description *engine; /* NULL unless the URL is that of a server */
     struct dr_str address, trust;
     json_t *variables, *inner_urls; /* objects used as sets; NULL if a text is not UTF-8 */
     bool needs_admin;
     char parameter[DR_ACCESS_NAME_BYTES]; /* the one that does, if it is marked */
 };
 
-static bool is_engine(const char *url, const char *name)
-{
-    return dr_url_engine(url) != NULL && strcmp(dr_url_engine(url), name) == 0;
-}
-
 static bool is_sql(const char *url)
 {
-    return is_engine(url, "postgres") || is_engine(url, "mysql");
+    return dr_sql_traits_of(url) != NULL;
 }
 
 static bool is_set(const char *variable)
@@ -68,26 +52,12 @@ static bool is_named_only(const struct dr_serve *s)
 
 /* ---- reading a URL ---- */
 
-/* Whether libpq's password file has a line for any host. */
-static bool has_wildcard_password(void)
+/* Names the password that a URL without one would use, or returns NULL. */
+static const char *find_default_password(const struct dr_store_description *store)
 {
-    char path[PATH_MAX], buf[PASSWD_BYTES];
-    struct passwd user, *found = NULL;
-    DR_AUTO(secret) char *text = NULL;
-    (void)getpwuid_r(geteuid(), &user, buf, sizeof buf, &found);
-    const char *home = is_set("HOME") ? getenv("HOME") : found != NULL ? found->pw_dir : "";
-    (void)snprintf(path, sizeof path, "%s/.pgpass", home);
-    const char *given = getenv("PGPASSFILE");
-    const char *file = given != NULL && given[0] != '\0' ? given : path;
-    return access(file, R_OK) == 0 &&
-           (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
-            dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
-}
-
-static bool has_default_password(const struct engine *e)
-{
-    return is_set(e->variable) ||
-           (e == &engines[0] && (is_set("PGSERVICE") || has_wildcard_password()));
+    return is_set(store->url.password_variable)   ? store->url.password_variable
+           : store->find_default_password != NULL ? store->find_default_password()
+                                                  : NULL;
 }
 
 static bool brings_password(const char *url, const struct reach *r)
@@ -136,16 +106,15 @@ static void note_parameter(const char *url, const char *name, const char *value,
 /* Notes the address, and returns the parameters. */
 static struct dr_url_part read_address(const char *url, struct reach *r)
 {
-    const bool is_redis = is_engine(url, "redis"); /* its password may contain a plain "?" */
-    struct dr_url u = dr_url_split(url, !is_redis);
-    if (is_redis) {
+    struct dr_url u = dr_url_split(url, !r->engine->url.has_raw_password);
+    if (r->engine->url.has_raw_password) {
         u.options = (struct dr_url_part){u.hosts.at, strlen(u.hosts.at)};
         u.path = dr_url_next(&u.options, '?');
         u.hosts = dr_url_next(&u.path, '/');
     }
-    const size_t port = strlen(r->engine->port);
+    const size_t port = strlen(r->engine->url.port);
     if (u.hosts.len > port &&
-        strncmp(u.hosts.at + u.hosts.len - port, r->engine->port, port) == 0) {
+        strncmp(u.hosts.at + u.hosts.len - port, r->engine->url.port, port) == 0) {
         u.hosts.len -= port;
     }
     dr_str_addf(&r->address, "%s %.*s %.*s?", r->engine->name, is_sql(url) ? 0 : (int)u.scheme.len,
@@ -159,11 +128,10 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
 /* Release *r in any case. */
 static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *err)
 {
-    *r = (struct reach){.engine = engines, .variables = json_object(), .inner_urls = json_object()};
-    while (r->engine->name != NULL && !is_engine(url, r->engine->name)) {
-        r->engine++;
-    }
-    if (r->engine->name == NULL || dr_url_split(url, true).hosts.at == NULL) {
+    *r = (struct reach){.engine = dr_url_rules(url)->port != NULL ? dr_store_describe(url) : NULL,
+                        .variables = json_object(),
+                        .inner_urls = json_object()};
+    if (r->engine == NULL || dr_url_split(url, true).hosts.at == NULL) {
         return DR_OK; /* a bucket takes no parameters, and no adapter opens the others */
     }
     enum dr_code rc = DR_OK;
@@ -181,8 +149,8 @@ static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *
     if (r->variables == NULL || r->inner_urls == NULL) {
         return dr_fail_text(err); /* what they held would go unchecked */
     }
-    if (!brings_password(url, r) && has_default_password(r->engine)) {
-        DR_TRY(dr_json_set(r->variables, r->engine->variable, json_true(), err));
+    if (!brings_password(url, r) && find_default_password(r->engine) != NULL) {
+        DR_TRY(dr_json_set(r->variables, r->engine->url.password_variable, json_true(), err));
     }
     return rc;
 }
@@ -215,9 +183,9 @@ static void compare_url(struct comparison *x, const char *url, const json_t *sto
         return;
     }
     x->is_partial |= read_reach(url, &own, NULL) != DR_OK;
-    if (own.engine->variable != NULL &&
+    if (own.engine != NULL && own.engine->url.password_variable != NULL &&
         (variable != NULL || dr_json_get_text(store, "password_file") != NULL)) {
-        (void)json_object_del(own.variables, own.engine->variable);
+        (void)json_object_del(own.variables, own.engine->url.password_variable);
     }
     if (variable != NULL) {
         dr_json_put(&own.variables, variable, json_true());
@@ -460,8 +428,8 @@ static enum dr_code check_rewritten(const struct dr_command_call *c, const char 
     }
     DR_TRY(dr_job_resolve_paths(job, err));
     url = dr_json_get_text(job, "store");
-    return is_engine(url, "sqlite") ? access_check_file(c, strchr(url, ':') + 1, err)
-                                    : check_server(c, url, false, elsewhere, err);
+    return dr_url_rules(url)->is_file ? access_check_file(c, strchr(url, ':') + 1, err)
+                                      : check_server(c, url, false, elsewhere, err);
 }
 
 enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
@@ -479,7 +447,7 @@ enum dr_code access_check_url(const struct dr_command_call *c, const char *url,
         return check_record(c, record, err);
     }
     DR_TRY(rc);
-    const bool is_file = is_engine(url, "sqlite");
+    const bool is_file = dr_url_rules(url)->is_file;
     DR_TRY(is_file ? access_check_file(c, strchr(url, ':') + 1, err) : DR_OK);
     return is_file || dr_url_engine(url) == NULL || dr_sqldb_url_is_keywords(url)
                ? check_rewritten(c, url, elsewhere, err)
@@ -497,13 +465,11 @@ static json_t *list_unnamed(const struct dr_serve *s)
         "any variable that is not configured for a store, through password_env", "what",
         "SQLite files, log files and Qdrant's folders outside the data folder; the statements of "
         "table exec");
-    for (const struct engine *e = engines; e->variable != NULL; e++) {
-        if (has_default_password(e) && json_object_get(x.anywhere, e->variable) == NULL) {
-            dr_json_push(&list, json_pack("{s:s+}", "what",
-                                          is_set(e->variable)
-                                              ? e->variable
-                                              : "the password of PGSERVICE or of a * in .pgpass",
-                                          ", which goes to any address"));
+    for (const struct dr_store_description *const *e = dr_store_descriptions(); *e != NULL; e++) {
+        const char *password = find_default_password(*e);
+        if (password != NULL && json_object_get(x.anywhere, (*e)->url.password_variable) == NULL) {
+            dr_json_push(&list,
+                         json_pack("{s:s+}", "what", password, ", which goes to any address"));
         }
     }
     json_decref(x.here);

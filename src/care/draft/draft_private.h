@@ -9,6 +9,7 @@
 #include "care/draft/draft.h"
 #include "engine/privacy/subject/guess.h"
 #include "sql/table/outline.h"
+#include "sql/text/traits.h"
 
 static inline const char *name_of(const json_t *table_or_column)
 {
@@ -64,7 +65,7 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
  *             is_excused   it is under "not_personal" */
 DR_MUST enum dr_code draft_read(const struct dr_draft_source *source, bool is_measured,
                                 json_t **outline_out, struct dr_err *err);
-bool draft_is_engine(const json_t *outline, const char *engine);
+const struct dr_store_description *draft_store(const json_t *outline);
 /* `database` NULL: the default, or the one in front of a dot. */
 json_t *draft_find_table(const json_t *outline, const char *database, const char *name);
 json_t *draft_child(const json_t *outline, const json_t *entry); /* of "children" */

@@ -92,7 +92,7 @@ static void describe_table(struct dr_str *out, const json_t *outline, const json
     if (dr_json_get_count(table, "rows") > 0) { /* 0 may also mean that there are no statistics */
         dr_str_addf(out, ", about %s %s%s",
                     dr_human_count(dr_json_get_count(table, "rows"), rows, sizeof rows),
-                    draft_is_engine(outline, "mongodb") ? "document" : "row",
+                    draft_store(outline)->sql == NULL ? "document" : "row",
                     dr_json_get_count(table, "rows") == 1 ? "" : "s");
     }
     for (size_t i = 0; i < json_array_size(children) && i < CHILDREN_SHOWN; i++) {
@@ -182,7 +182,7 @@ static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix
 static void add_policy(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *table, const json_t *column, size_t number)
 {
-    const bool is_documents = draft_is_engine(outline, "mongodb");
+    const bool is_documents = draft_store(outline)->sql == NULL;
     dr_str_add(out, "    enabled: false\n");
     draft_add_store(out, "    ", "store", url);
     draft_add_address(out, "    ", outline, table, NULL);
@@ -202,7 +202,7 @@ static void add_policy(struct dr_str *out, const char *url, const json_t *outlin
                    "    skip_referenced: true  # to delete the children too, remove this line\n"
                    "    with_children: false   # and write true here\n");
     } else if (!is_documents && dr_json_get_length(table, "key") == 0 &&
-               !draft_is_engine(outline, "sqlite")) {
+               !draft_store(outline)->sql->has_row_ids) {
         dr_str_add(out, "    allow_no_key: true  # the table has no key, so this is slow\n");
     }
 }
@@ -228,7 +228,7 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
 {
     DR_AUTO(json) json_t *used = json_object();
     for (size_t i = 0; i < count; i++) {
-        if (draft_is_engine(outline, "redis")) {
+        if (draft_store(outline)->outline == DR_OUTLINE_PREFIXES) {
             add_prefix(out, url, table[i], judge, &used);
             continue;
         }

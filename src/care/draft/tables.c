@@ -9,16 +9,17 @@ static const char identifying[] =
     "fullname given_name family_name surname display_name phone mobile birth birthday birthdate "
     "dob born";
 
-bool draft_is_engine(const json_t *outline, const char *engine)
+const struct dr_store_description *draft_store(const json_t *outline)
 {
-    return strcmp(dr_json_get_text(outline, "engine"), engine) == 0;
+    return dr_store_describe_name(dr_json_get_text(outline, "engine"));
 }
 
 static json_t *find_exactly(const json_t *outline, const char *database, size_t database_bytes,
                             const char *name)
 {
     const json_t *tables = json_object_get(outline, "tables");
-    const bool ignores_case = draft_is_engine(outline, "sqlite");
+    const struct dr_sql_traits *sql = draft_store(outline)->sql;
+    const bool ignores_case = sql != NULL && sql->ignores_case;
     for (size_t i = 0; i < json_array_size(tables); i++) {
         json_t *t = json_array_get(tables, i);
         if ((ignores_case ? strcasecmp(name_of(t), name) : strcmp(name_of(t), name)) == 0 &&

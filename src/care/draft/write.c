@@ -65,8 +65,9 @@ void draft_add_key(struct dr_str *out, const char *indent, const char *key, cons
 
 static bool is_in_default(const json_t *outline, const json_t *table)
 {
+    const struct dr_sql_traits *sql = draft_store(outline)->sql;
     return strcmp(database_of(table), database_of(outline)) == 0 &&
-           (!draft_is_engine(outline, "postgres") || strcmp(database_of(table), "public") == 0);
+           (!dr_sql_has_schemas(sql) || strcmp(database_of(table), sql->default_schema) == 0);
 }
 
 void draft_add_table(struct dr_str *out, const json_t *outline, const json_t *table)
@@ -93,8 +94,7 @@ void draft_add_address(struct dr_str *out, const char *indent, const json_t *out
         draft_add_key(out, indent, "database", database_of(table));
     }
     if (implied == NULL || strcmp(implied, name_of(table)) != 0) {
-        draft_add_key(out, indent, draft_is_engine(outline, "mongodb") ? "collection" : "table",
-                      name_of(table));
+        draft_add_key(out, indent, draft_store(outline)->nouns.collection, name_of(table));
     }
 }
 
@@ -123,7 +123,7 @@ void draft_add_store(struct dr_str *out, const char *indent, const char *key, co
     char folder[PATH_MAX];
     DR_AUTO(str) struct dr_str shown = {0};
     if (dr_url_is_relative(url) && getcwd(folder, sizeof folder) != NULL) {
-        dr_str_addf(&shown, "sqlite:%s/%s", folder, dr_url_file(url));
+        dr_str_addf(&shown, DR_URL_FILE "%s/%s", folder, dr_url_file(url));
     } else if (dr_secret_is_in(url)) {
         dr_str_addf(out, "%s# The password is left out: name the store in the configuration.\n",
                     indent);

@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/named.h"
+#include "base/url.h"
 #include "care/policy/policy_private.h"
 #include "engine/operation/show.h"
 #include "engine/request/paths.h"
@@ -230,8 +231,9 @@ static int anchor_path(const struct loading *l, json_t *keys, const char *key)
     return !dr_url_is_relative(url) || slash == NULL
                ? 0
                : json_object_set_new(keys, key,
-                                     json_sprintf("sqlite:%.*s/%s", (int)(slash - l->set->path),
-                                                  l->set->path, strchr(url, ':') + 1));
+                                     json_sprintf(DR_URL_FILE "%.*s/%s",
+                                                  (int)(slash - l->set->path), l->set->path,
+                                                  strchr(url, ':') + 1));
 }
 
 /* A null takes a default away. NULL if a text is not UTF-8. */

@@ -12,6 +12,7 @@
 #include "engine/key.h"
 #include "engine/operation/logins.h"
 #include "sql/table/table.h"
+#include "store/description.h"
 
 enum { ENGINE_BYTES = 32 };
 
@@ -180,17 +181,20 @@ static int count_fitting_keys(const json_t *keys, const json_t *job)
 static enum dr_code guess_job(const struct dr_policy *p, const struct dr_job_rules *rules,
                               json_t **out, struct dr_err *err)
 {
-    static const char *const urls[] = {"postgres://host.invalid/db", "mongodb://host.invalid/db",
-                                       "redis://host.invalid", "http://host.invalid",
-                                       "s3://bucket"};
+    const struct dr_store_description *const *stores = dr_store_descriptions();
     int best = -1;
-    for (size_t i = 0; i < sizeof urls / sizeof urls[0]; i++) {
+    for (size_t i = 0; stores[i] != NULL; i++) {
+        const char *url = stores[i]->example_url;
+        if (url == NULL) {
+            continue;
+        }
         struct dr_err why = {0};
         json_t *job = NULL;
-        enum dr_code rc = make_job(p->keys, urls[i], &job, &why);
-        (void)json_object_set_new(job, "store", json_string(urls[i]));
+        enum dr_code rc = make_job(p->keys, url, &job, &why);
+        (void)json_object_set_new(job, "store", json_string(url));
         if (dr_named_is_name(dr_json_get_text(job, "dest"))) {
-            (void)json_object_set_new(job, "dest", json_string("postgres://other.invalid/db"));
+            (void)json_object_set_new(
+                job, "dest", json_sprintf("%.*s://other.invalid/db", (int)strcspn(url, ":"), url));
         }
         if (rc == DR_OK && parse(rules, job, &why) == DR_OK) {
             dr_err_clear(err);

@@ -7,34 +7,33 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "care/policy/policy_private.h"
-#include "data/mongosh.h"
 #include "engine/key.h"
 #include "engine/request/age.h"
 #include "engine/request/parse.h"
 #include "sql/table/table.h"
 #include "sql/text/sqlscan.h"
+#include "sql/text/traits.h"
 
-static bool has_engine(const json_t *job, const char *engines)
+static bool can_join_filters(const json_t *job)
 {
-    const char *url = dr_json_get_text(job, "store");
-    const char *engine = url != NULL ? dr_url_engine(url) : NULL;
-    return engine != NULL && dr_is_listed(engine, engines);
+    const struct dr_store_description *store = dr_store_describe(dr_json_get_text(job, "store"));
+    return store != NULL && store->join_filters != NULL;
 }
 
 /* --- SQL expressions -------------------------------------------------------------------------- */
 
-static enum dr_dialect dialect_of(const json_t *job)
+/* If the store has no known dialect, as with a sharded table, a proof must hold in all of them. */
+static bool may_speak(const json_t *job, enum dr_dialect dialect)
 {
-    return has_engine(job, "postgres") ? DR_SQL_POSTGRES
-           : has_engine(job, "sqlite") ? DR_SQL_SQLITE
-                                       : DR_SQL_MARIADB;
+    const struct dr_sql_traits *sql = dr_sql_traits_of(dr_json_get_text(job, "store"));
+    return sql == NULL || sql->dialect == dialect;
 }
 
 /* On MariaDB, the rest of the expression decides whether "a" is a name or a text. */
 static bool depends_on_context(const json_t *job)
 {
     struct dr_sql_token t = {dr_json_get_text(job, "where"), 0};
-    if (t.at == NULL || dialect_of(job) != DR_SQL_MARIADB) {
+    if (t.at == NULL || !may_speak(job, DR_SQL_MARIADB)) {
         return false;
     }
     while ((t = dr_sql_scan_after(DR_SQL_MARIADB, t)).len > 0 && t.at[0] != '"') {
@@ -64,14 +63,19 @@ static bool begins_with(enum dr_dialect dialect, const char *old, const char *no
                                          dr_sql_scan_find(dialect, y.at, "or xor |") == NULL));
 }
 
-/* Without the semicolons at its end. */
-static int expression_bytes(enum dr_dialect dialect, const char *text)
+/* Without the semicolons at its end. Where dialects disagree, it cuts the least. */
+static int expression_bytes(const json_t *job, const char *text)
 {
-    const char *end = NULL;
-    for (struct dr_sql_token t = {text, 0}; (t = dr_sql_scan_after(dialect, t)).len > 0;) {
-        end = t.at[0] != ';' ? NULL : end != NULL ? end : t.at;
+    size_t most = 0;
+    for (enum dr_dialect d = 0; (int)d < DR_SQL_DIALECTS; d++) {
+        const char *end = NULL;
+        for (struct dr_sql_token t = {text, 0}; (t = dr_sql_scan_after(d, t)).len > 0;) {
+            end = t.at[0] != ';' ? NULL : end != NULL ? end : t.at;
+        }
+        const size_t bytes = end != NULL ? (size_t)(end - text) : strlen(text);
+        most = may_speak(job, d) && bytes > most ? bytes : most;
     }
-    return (int)(end != NULL ? (size_t)(end - text) : strlen(text));
+    return (int)most;
 }
 
 /* --- rules: whether `after` is narrower. One of the two may be NULL. -------------------------- */
@@ -173,8 +177,12 @@ static bool is_key_wider(const char *key, const json_t *before, const json_t *af
         return dr_age_can_select_more(before, after);
     }
     if (strcmp(key, "where") == 0 && old != NULL) {
-        return !json_is_string(old) || !json_is_string(now) || depends_on_context(before) ||
-               !begins_with(dialect_of(before), json_string_value(old), json_string_value(now));
+        bool is_wider = !json_is_string(old) || !json_is_string(now) || depends_on_context(before);
+        for (enum dr_dialect d = 0; !is_wider && (int)d < DR_SQL_DIALECTS; d++) {
+            is_wider = may_speak(before, d) &&
+                       !begins_with(d, json_string_value(old), json_string_value(now));
+        }
+        return is_wider;
     }
     return !dr_is_listed(key, safeguard_keys) && !is_safe(dr_kind_key_safe_edit(key), old, now);
 }
@@ -234,7 +242,7 @@ static bool can_ask(const char *key, const json_t *before, const json_t *after)
 {
     return strcmp(key, "where") == 0 ? !depends_on_context(before) && !depends_on_context(after)
            : strcmp(key, "filter") == 0
-               ? has_engine(after, "mongodb qdrant")
+               ? can_join_filters(after)
                : dr_age_is_key(key) && !dr_age_can_select_more(after, before);
 }
 
@@ -297,18 +305,12 @@ json_t *dr_policy_take_back(const json_t *job, const json_t *approved, const str
 }
 
 /* A line ends before each closing parenthesis, because a comment may come last. */
-static json_t *join_sql(enum dr_dialect dialect, const char *now, const char *old, bool is_negated)
+static json_t *join_sql(const json_t *job, const char *now, const char *old, bool is_negated)
 {
     now = now != NULL ? now : "1 = 1";
     return json_sprintf(is_negated ? "(%.*s\n) AND ((%.*s\n) IS NOT TRUE)"
                                    : "(%.*s\n) AND (%.*s\n)",
-                        expression_bytes(dialect, now), now, expression_bytes(dialect, old), old);
-}
-
-static json_t *read_query(const json_t *filter, dr_wall_ms at)
-{
-    json_t *query = NULL;
-    return dr_mongosh_read("filter", filter, at, &query, NULL) == DR_OK ? query : NULL;
+                        expression_bytes(job, now), now, expression_bytes(job, old), old);
 }
 
 json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *key, bool is_negated,
@@ -317,16 +319,14 @@ json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *ke
     json_t *now = json_object_get(job, key);
     json_t *old = json_object_get(approved, key);
     if (strcmp(key, "where") == 0) {
-        return json_is_string(old) ? join_sql(dialect_of(approved), json_string_value(now),
-                                              json_string_value(old), is_negated)
-                                   : NULL;
+        return json_is_string(old)
+                   ? join_sql(approved, json_string_value(now), json_string_value(old), is_negated)
+                   : NULL;
     }
-    const bool is_qdrant = has_engine(approved, "qdrant");
-    json_t *part = is_qdrant ? json_deep_copy(old) : read_query(old, at);
-    part = is_negated ? json_pack("{s:[o]}", is_qdrant ? "must_not" : "$nor", part) : part;
-    return now == NULL ? part
-                       : json_pack("{s:[o, o]}", is_qdrant ? "must" : "$and",
-                                   is_qdrant ? json_deep_copy(now) : read_query(now, at), part);
+    const char *url = dr_json_get_text(approved, "store");
+    return can_join_filters(approved)
+               ? dr_store_describe(url)->join_filters(now, old, is_negated, at)
+               : NULL;
 }
 
 bool dr_policy_has_same_target(const json_t *a, const json_t *b)

@@ -33,6 +33,7 @@
 #include "obs/log.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/db/sqldb_spare.h"
+#include "sql/text/traits.h"
 #include "store/sharded.h"
 
 enum { URL_BYTES = 512, HASH_BYTES = 17, READINGS_MAX = 2, UNSURE_MS_MAX = 100 };
@@ -75,8 +76,7 @@ enum dr_code dr_job_parse(const struct dr_job_rules *rules, json_t *job, const c
 
 static bool is_on_sql_server(const struct dr_request *r)
 {
-    const char *engine = dr_url_engine(r->store_url);
-    return engine != NULL && dr_is_listed(engine, "mysql postgres");
+    return dr_sql_traits_of(r->store_url) != NULL && !dr_url_rules(r->store_url)->is_file;
 }
 
 static bool is_on_sql_table(const struct dr_request *r)

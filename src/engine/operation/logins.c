@@ -7,6 +7,7 @@
 #include "base/named.h"
 #include "base/secret.h"
 #include "base/url.h"
+#include "base/url_rules.h"
 #include "engine/option.h"
 
 enum { URL_BYTES = 4096 };
@@ -85,7 +86,7 @@ static enum dr_code record_name(const struct visitor *v, const char *url, char *
                                 struct dr_err *err)
 {
     enum dr_code rc = v->takes_names ? dr_named_record(url, out, err) : DR_OK;
-    if (*out != NULL && v->is_node && strcmp(dr_url_engine(*out), "sqlite") == 0) {
+    if (*out != NULL && v->is_node && dr_url_rules(*out)->is_file) {
         (*out)[dr_named_url_bytes(*out)] = '\0'; /* the catalog knows a file by its path */
     }
     return rc;
@@ -99,8 +100,7 @@ enum dr_code dr_logins_record_names(json_t *job, struct dr_err *err)
 
 static bool has_password(const char *url, char hidden[URL_BYTES])
 {
-    const char *engine = dr_url_engine(url);
-    return (engine == NULL || strcmp(engine, "sqlite") != 0) &&
+    return !dr_url_rules(url)->is_file &&
            strcmp(dr_secret_hide_url(url, hidden, URL_BYTES), url) != 0;
 }
 

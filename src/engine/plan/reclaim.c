@@ -6,6 +6,7 @@
 #include "base/json_scan.h"
 #include "base/url.h"
 #include "engine/plan/builder.h"
+#include "sql/text/traits.h"
 
 bool dr_plan_reclaims(const struct dr_plan *p)
 {
@@ -28,7 +29,8 @@ static const char *command(struct dr_plan *p, const char *what, const struct dr_
 void dr_plan_add_reclaim(struct dr_plan *p)
 {
     const bool is_file = dr_url_is_file(p->request->store_url);
-    const bool has_leftovers = dr_url_is_same_engine(p->request->store_url, "postgres://");
+    const struct dr_sql_traits *sql = dr_sql_traits_of(p->request->store_url);
+    const bool has_leftovers = sql != NULL && sql->has_rebuild_leftovers;
     int64_t last = 0;
     for (size_t i = 0; i < p->table_count && p->step_count > 0 && !(is_file && last != 0); i++) {
         const struct dr_plan_table *t = &p->table[i];

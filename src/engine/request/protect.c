@@ -149,10 +149,10 @@ enum dr_code dr_request_guard(const struct dr_request *r, const struct dr_protec
         DR_TRY(guard_built_in(r->collections.name[i], err));
     }
     struct dr_sqldb_url url = {0};
-    const bool is_postgres = r->store_url != NULL && /* a restore learns it from its archive */
+    const bool has_catalog = r->store_url != NULL && /* a restore learns it from its archive */
                              dr_sqldb_url_read(r->store_url, &url, NULL) == DR_OK &&
                              url.dialect == DR_SQL_POSTGRES;
-    DR_AUTO(json) json_t *names = dr_protect_names(r, is_postgres ? url.database : NULL);
+    DR_AUTO(json) json_t *names = dr_protect_names(r, has_catalog ? url.database : NULL);
     dr_sqldb_url_fini(&url);
     DR_TRY(dr_protect_guard(protect, names, err));
     return r->kind->guard != NULL ? r->kind->guard(r, err) : DR_OK;

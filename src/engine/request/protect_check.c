@@ -10,6 +10,7 @@
 #include "sql/db/script.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/table/outline.h"
+#include "sql/text/traits.h"
 
 enum { STORES_MAX = 64, BYTES_PER_MISTAKE = 4, MISTAKES_MAX = 2 };
 
@@ -56,18 +57,17 @@ static enum dr_code search_store(const char *store, const char *database, json_t
 {
     struct dr_err ignored = {0};
     struct search s = {.patterns = patterns};
-    const char *engine = dr_url_engine(store) != NULL ? dr_url_engine(store) : "unknown";
-    if (dr_is_listed(engine, "sqlite mysql postgres")) {
+    if (dr_sql_traits_of(store) != NULL) {
         struct dr_sqldb *db = NULL;
         DR_TRY(dr_sqldb_borrow(store, &db, &ignored));
         const struct dr_sqldb_info *info = dr_sqldb_info(db);
-        s.catalog = info->dialect == DR_SQL_POSTGRES ? info->database : NULL;
+        s.catalog = dr_sql_has_schemas(dr_sql_traits_of(store)) ? info->database : NULL;
         const enum dr_code rc =
             dr_sqldb_query(db, name_lists[info->dialect], NULL, 0, take_name, &s, &ignored);
         dr_sqldb_close(db);
         return rc;
     }
-    if (strcmp(engine, "s3") == 0) {
+    if (dr_url_rules(store)->host_is_database) {
         DR_AUTO(free) char *bucket = NULL;
         DR_TRY(dr_url_decode(dr_url_split(store, true).hosts, &bucket, &ignored));
         remove_matching(&s, dr_or_empty(bucket), NULL);
@@ -164,7 +164,7 @@ enum dr_code dr_protect_check_job(struct dr_request *r, const struct dr_protect 
     if (protect->count == 0) {
         return DR_OK;
     }
-    if (dr_is_same_text(dr_url_engine(r->store_url), "postgres")) {
+    if (dr_sql_has_schemas(dr_sql_traits_of(r->store_url))) {
         DR_TRY(dr_sqldb_borrow(r->store_url, &db, err));
     }
     DR_AUTO(json)

@@ -8,6 +8,7 @@
 #include "engine/step/step_private.h"
 #include "sql/db/sqldb_spare.h"
 #include "sql/table/table.h"
+#include "sql/text/traits.h"
 
 enum { NAMED_MAX = 3 };
 
@@ -62,8 +63,7 @@ const char *dr_step_trace_parents(struct dr_step_run *run)
         return run->parents_advice;
     }
     run->parents_advice = "";
-    if (run->env->queue == NULL ||
-        !dr_is_listed(dr_or_empty(dr_url_engine(run->lease->store_url)), "sqlite mysql postgres") ||
+    if (run->env->queue == NULL || dr_sql_traits_of(run->lease->store_url) == NULL ||
         find_operations(&s, run->spec.range.collection, &ignored) != DR_OK || s.op_id[0] == 0) {
         return "";
     }

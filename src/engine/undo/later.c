@@ -23,6 +23,7 @@
 #include "engine/secrecy/secrecy.h"
 #include "engine/undo/identity.h"
 #include "engine/undo/references.h"
+#include "sql/text/traits.h"
 
 /* 64 MiB for a table. Beyond that, the answer is unknown. */
 enum { KEYS_MAX = 8 * 1024 * 1024, REASON_BYTES = 256, ID_BYTES = 24 };
@@ -93,15 +94,14 @@ static bool is_sharded(const struct look *k)
            dr_starts_with(k->other.store_url, "catalog:");
 }
 
-/* Some ids end with a restart, so this asks both stores today. The tables of a MySQL server are the
- * same whichever database the URL names. */
+/* Some ids end with a restart, so this asks both stores today. */
 static bool may_be_same_today(const struct look *k, const char *planned)
 {
     struct dr_store_identity own = {0};
     struct dr_store_identity other = {0};
     struct dr_err ignored = {0};
-    const char *engine = dr_url_engine(k->other.store_url);
-    const char *node = engine != NULL && strcmp(engine, "mysql") == 0 ? k->lease->node : NULL;
+    const struct dr_store_description *store = dr_store_describe(k->other.store_url);
+    const char *node = store != NULL && store->identity.is_server_wide ? k->lease->node : NULL;
     if (dr_store_identify(k->env->session.store, node, &own, &ignored) != DR_OK ||
         own.database[0] == '\0' || dr_identity_shares_word(own.database, planned)) {
         return true;
@@ -144,7 +144,6 @@ static struct dr_fit_place place_of(const struct look *k, const struct dr_archiv
                                  NULL};
 }
 
-/* Only PostgreSQL lets a job name a partition or an inheriting table. */
 static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own,
                              struct dr_err *err)
 {
@@ -153,7 +152,8 @@ static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own
     const char *renamed = dr_fit_table_name(&place);
     const char *table = renamed != NULL ? renamed : own->shape.table;
     const char *dot = renamed != NULL ? strchr(renamed, '.') : NULL;
-    if (k->kin != NULL || !dr_url_is_same_engine(k->lease->store_url, "postgres://")) {
+    const struct dr_sql_traits *sql = dr_sql_traits_of(k->lease->store_url);
+    if (k->kin != NULL || sql == NULL || !sql->has_child_tables) {
         return DR_OK;
     }
     dr_copy_text(schema, sizeof schema, dot != NULL ? renamed : own->shape.schema);

@@ -66,7 +66,8 @@ bool restore_is_named(const struct dr_archived_table *t, const char *collection)
 /* ---- target.c ---- */
 
 /* The database that the items go to. */
-struct restore_target { /* zeroed it is closed */
+struct restore_target {
+    const struct dr_store_description *description; /* zeroed it is closed */
     struct dr_store *store;
     struct dr_sqldb *db;     /* NULL unless it is an SQL database */
     bool is_other;           /* than the source's */

@@ -16,31 +16,27 @@
 #include "sql/db/sqldb_catalog.h"
 #include "sql/dest/dest.h"
 #include "sql/rows/create.h"
+#include "sql/text/traits.h"
 #include "store/sharded.h"
-
-static bool is_engine(const char *url, const char *name)
-{
-    const char *engine = dr_url_engine(url);
-    return engine != NULL && strcmp(engine, name) == 0;
-}
 
 static bool is_sql(const char *url)
 {
-    return is_engine(url, "sqlite") || is_engine(url, "mysql") || is_engine(url, "postgres");
+    return dr_sql_traits_of(url) != NULL;
 }
 
 static bool has_same_engine(const char *a, const char *b)
 {
-    return dr_url_engine(a) != NULL && is_engine(b, dr_url_engine(a));
+    return dr_url_engine(a) != NULL && dr_url_is_same_engine(a, b);
 }
 
 /* ---- the database ---- */
 
-/* Without Galera's UUID, MariaDB's id changes with every start, so the address may have to do. */
+/* Where the id changes with every start, the address may have to do. */
 static enum dr_code judge_stranger(const struct restore_selection *s, const char *planned,
                                    bool is_other, struct restore_target *t, struct dr_err *err)
 {
-    if (dr_starts_with(planned, "mariadb:") && !is_other && strchr(planned, '-') == NULL) {
+    const struct dr_identity_rules *rules = &t->description->identity;
+    if (rules->ends_at_restart != NULL && rules->ends_at_restart(planned) && !is_other) {
         dr_warn(t->warnings, DR_WARN_DATA_AT_RISK,
                 "the server has been restarted or replaced since the purge, and only its "
                 "address shows that this is the same database");
@@ -136,7 +132,7 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
     DR_TRY(dr_sqldb_open_any(url, &t->db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(t->db);
     const bool keeps_schemas =
-        is_engine(url, "postgres") && has_same_engine(url, s->source.store_url);
+        dr_sql_has_schemas(t->description->sql) && has_same_engine(url, s->source.store_url);
     aim->node = "main";
     if (t->is_other && !keeps_schemas && info->schema != NULL && info->schema[0] != '\0') {
         aim->schema = info->schema;
@@ -144,17 +140,17 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
     return job->into == NULL ? DR_OK : aim_at_table(job->into, s, info, err);
 }
 
-/* ---- MongoDB ---- */
+/* ---- documents ---- */
 
 /* The path of a URL may only be the database of its login, which is why it must differ. */
-static enum dr_code read_database(const struct dr_request *r, struct restore_selection *s,
-                                  struct dr_err *err)
+static enum dr_code read_database(const struct dr_request *r, const char *login_database,
+                                  struct restore_selection *s, struct dr_err *err)
 {
     DR_AUTO(free) char *own = NULL;
     DR_AUTO(free) char *given = NULL;
     DR_TRY(dr_url_decode(dr_url_split(s->source.store_url, true).path, &own, err));
     DR_TRY(dr_url_decode(dr_url_split(r->store_url, true).path, &given, err));
-    if (given != NULL && given[0] != '\0' && strcmp(given, "admin") != 0 &&
+    if (given != NULL && given[0] != '\0' && strcmp(given, login_database) != 0 &&
         (own == NULL || strcmp(own, given) != 0)) {
         s->choice.aim.schema = dr_arena_strdup(s->arena, given);
     }
@@ -169,7 +165,9 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
     const char *archived = dr_rows_table_at(s->rows, 0)->shape.schema;
     struct dr_aim *aim = &s->choice.aim;
     DR_AUTO(survey) struct dr_survey *survey = NULL;
-    DR_TRY(job->has_url && !job->is_same_database ? read_database(r, s, err) : DR_OK);
+    DR_TRY(job->has_url && !job->is_same_database
+               ? read_database(r, t->description->restore.login_database, s, err)
+               : DR_OK);
     aim->table = job->into;
     if (t->is_other) {
         DR_TRY(dr_store_survey(t->store, aim->schema != NULL ? aim->schema : archived, NULL,
@@ -184,16 +182,19 @@ static enum dr_code aim_at_documents(const struct dr_request *r, struct restore_
 
 /* ---- all stores ---- */
 
-static enum dr_code check_into(const struct dr_request *r, const struct restore_selection *s,
-                               struct dr_err *err)
+static bool has_collections(const struct dr_store_description *store)
 {
-    if (is_engine(r->store_url, "redis")) {
-        return dr_fail(err, DR_INPUT,
-                       "job.into: Redis has no tables; name another database with --url, such as "
-                       "redis://host/1");
-    }
-    if (is_engine(r->store_url, "s3")) {
-        return dr_fail(err, DR_INPUT, "job.into: S3 has no tables; name another bucket with --url");
+    return store->sql != NULL || store->restore.create != NULL ||
+           store->restore.prerequisite != NULL;
+}
+
+static enum dr_code check_into(const struct dr_store_description *store,
+                               const struct restore_selection *s, struct dr_err *err)
+{
+    const char *advice = store->restore.into_advice;
+    if (!has_collections(store)) {
+        return dr_fail(err, DR_INPUT, "job.into: %s",
+                       advice != NULL ? advice : "this store cannot take items under another name");
     }
     return s->table != NULL ? DR_OK
                             : dr_fail(err, DR_INPUT,
@@ -206,17 +207,17 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
                          struct restore_selection *s, struct restore_target *t, struct dr_err *err)
 {
     const struct restore_job *job = r->details;
-    *t = (struct restore_target){.store = store};
+    *t = (struct restore_target){.store = store, .description = dr_store_describe(r->store_url)};
     DR_TRY(check_engines(r, s, err));
     if (job->into != NULL) {
-        DR_TRY(check_into(r, s, err));
+        DR_TRY(check_into(t->description, s, err));
     }
     DR_TRY(compare_databases(r, s, t, err));
     if (is_sql(r->store_url) && (t->is_other || job->into != NULL)) {
         DR_TRY(aim_at_sql(r, s, t, err));
-    } else if (is_engine(r->store_url, "mongodb") && dr_rows_table_count(s->rows) > 0) {
+    } else if (t->description->restore.login_database != NULL && dr_rows_table_count(s->rows) > 0) {
         DR_TRY(aim_at_documents(r, s, t, err));
-    } else if (is_engine(r->store_url, "qdrant")) {
+    } else {
         s->choice.aim.table = job->into;
     }
     s->choice.aim.is_copy = t->is_other || job->into != NULL;
@@ -247,7 +248,7 @@ static struct dr_sqldb *find_origin(const struct restore_selection *s, struct re
 {
     struct dr_err ignored = {0};
     if (t->is_other && !t->has_tried_origin && s->source.origin.op_id == 0 &&
-        is_engine(s->source.store_url, "postgres") &&
+        dr_store_describe(s->source.store_url) == t->description &&
         dr_sqldb_info(t->db)->dialect == DR_SQL_POSTGRES) {
         t->has_tried_origin = true;
         return dr_sqldb_open(s->source.store_url, &t->origin, &ignored) == DR_OK ? t->origin : NULL;
@@ -320,13 +321,7 @@ static enum dr_code create_collection(const struct restore_target *t, const char
     if (rc != DR_NOT_FOUND) {
         return rc;
     }
-    /* Drivers of GridFS make this index only in an empty bucket. */
-    DR_AUTO(json)
-    json_t *create = dr_glob_match("?*.chunks", command->table)
-                         ? json_pack("{s:s, s:[{s:{s:i, s:i}, s:s, s:b}]}", "createIndexes",
-                                     command->table, "indexes", "key", "files_id", 1, "n", 1,
-                                     "name", "files_id_1_n_1", "unique", 1)
-                         : json_pack("{s:s}", "create", command->table);
+    DR_AUTO(json) json_t *create = t->description->restore.create(command->table);
     DR_AUTO(free) char *document = create == NULL ? NULL : dr_json_text_in_order(create);
     dr_err_clear(err);
     dr_str_add(text, document == NULL ? "" : document);
@@ -367,21 +362,21 @@ enum dr_code restore_place(const struct dr_request *r, struct restore_selection 
     DR_AUTO(str) struct dr_str text = {0};
     *command_out = NULL;
     *name_out = table->shown;
-    if (!aim->is_copy || table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT) {
+    if (!aim->is_copy || !has_collections(t->description)) {
         return DR_OK;
     }
     *name_out = dr_arena_printf(s->arena, "%s.%s", command.schema, command.table);
     if (dr_fit_table_name(&place) != NULL) {
         return DR_OK;
     }
-    if (table->kind == DR_ARCHIVED_POINT) { /* an archive lacks its indexes and shards */
+    if (t->description->restore.prerequisite != NULL) {
         uint64_t epoch = 0;
         enum dr_code rc = dr_store_epoch(t->store, *name_out, &epoch, err);
         return rc != DR_NOT_FOUND
                    ? rc
-                   : dr_fail(err, rc,
-                             "there is no collection %s; create it with the vectors of %s first",
-                             command.table, table->shown);
+                   : dr_fail(err, rc, "there is no %s %s; create it with %s of %s first",
+                             t->description->nouns.collection, command.table,
+                             t->description->restore.prerequisite, table->shown);
     }
     DR_TRY(t->db != NULL ? create_table(s, t, table, &command, &text, err)
                          : create_collection(t, *name_out, &command, &text, err));

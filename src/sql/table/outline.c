@@ -12,6 +12,7 @@
 #include "base/words.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/table/table.h"
+#include "sql/text/traits.h"
 #include "store/handle.h"
 #include "store/relational.h"
 
@@ -407,8 +408,8 @@ static enum dr_code ask_adapter(const char *url, const char *database, json_t *o
     return rc;
 }
 
-static enum dr_code read_mongodb(const char *url, const char *database, json_t *outline,
-                                 struct dr_err *err)
+static enum dr_code read_collections(const char *url, const char *database, json_t *outline,
+                                     struct dr_err *err)
 {
     DR_AUTO(free) char *own = NULL;
     DR_TRY(dr_url_decode(dr_url_split(url, true).path, &own, err));
@@ -428,15 +429,17 @@ enum dr_code dr_outline_read(const char *url, const char *database, bool is_meas
     enum dr_code rc = dr_named_record(url, &record, err);
     url = record != NULL ? record : url;
     database = database != NULL ? database : "";
-    const char *engine = dr_url_engine(url) != NULL ? dr_url_engine(url) : "unknown";
+    const struct dr_store_description *store = dr_store_describe(url);
+    const enum dr_outline_form form = store != NULL ? store->outline : DR_OUTLINE_NONE;
+    const char *engine = store != NULL ? store->name : "unknown";
     *out = json_pack("{s:s, s:s, s:[]}", "engine", engine, "database", "", "tables");
     if (*out == NULL) {
         rc = dr_fail_text(err);
-    } else if (rc == DR_OK && dr_is_listed(engine, "sqlite mysql postgres")) {
+    } else if (rc == DR_OK && dr_sql_traits_of(url) != NULL) {
         rc = read_sql(url, database, is_measured, *out, err);
-    } else if (rc == DR_OK && strcmp(engine, "mongodb") == 0) {
-        rc = read_mongodb(url, database, *out, err);
-    } else if (rc == DR_OK && strcmp(engine, "redis") == 0 && is_measured) {
+    } else if (rc == DR_OK && form == DR_OUTLINE_COLLECTIONS) {
+        rc = read_collections(url, database, *out, err);
+    } else if (rc == DR_OK && form == DR_OUTLINE_PREFIXES && is_measured) {
         rc = ask_adapter(url, "", *out, err);
     } else if (rc == DR_OK) {
         rc = dr_fail(err, DR_INPUT, "expected the URL or the name of an SQL database%s",

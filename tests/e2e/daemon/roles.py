@@ -20,7 +20,8 @@ TOUCHES = """nothing rows client local keys job store map receiver variable logi
 
 def read_marks():
     marks = {}
-    for line in (ROOT / "src/care/access/marks.txt").read_text().splitlines():
+    files = ROOT / "src/care/access/marks.txt", *ROOT.glob("src/adapters/*/description/parameters.txt")
+    for line in "".join(file.read_text() for file in files).splitlines():
         if line.startswith("["):
             scopes = line[1:-1].split(",")
         elif line and line[0] != "#":

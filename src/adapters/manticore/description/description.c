@@ -2,6 +2,8 @@
 /* Describes Manticore. Pure. */
 #include "store/description.h"
 
+#include <text/adapters/manticore/description/parameters.txt.h>
+
 #include "adapters/manticore/manticore_store.h"
 
 const struct dr_store_description dr_manticore_description = {
@@ -9,6 +11,7 @@ const struct dr_store_description dr_manticore_description = {
     .title = "Manticore",
     .url = {"manticore", ":9306", .allows_user_alone = true},
     .nouns = {"table", "TABLE", "rows"},
+    .url_marks = parameters_txt,
 #ifdef DROVER_STORE_MANTICORE
     .ops = dr_store_manticore_ops,
 #endif

@@ -6,6 +6,8 @@
 #include "store/legal_hold.h"
 
 extern const struct dr_store_purge dr_s3_purge;
+extern const struct rows_decoder rows_objects_decoder;
+
 static const struct dr_store_exemption exemptions[] = {
     {"filters indexes", "objects have no fields"},
     {"nodes collections chunks epochs brakes", "a bucket shows no layout or load"},
@@ -17,10 +19,14 @@ const struct dr_store_description dr_s3_description = {
     .name = "s3",
     .title = "S3",
     .exemptions = exemptions,
-    .url = {.schemes = "s3"},
-    .nouns = {"bucket", "BUCKET", "objects"},
     .holds = &(const struct dr_store_holds){"keys prefixes", .has_stable_identity = true},
     .purge = &dr_s3_purge,
+    .url = {"s3", .host_is_database = true},
+    .nouns = {"bucket", "BUCKET", "objects"},
+    .rank = 1,
+    .example_url = "s3://bucket",
+    .restore = {.into_advice = "S3 has no tables; name another bucket with --url"},
+    .decoder = &rows_objects_decoder,
 #ifdef DROVER_S3
     .ops = dr_store_objects_ops,
 #endif

@@ -1,11 +1,28 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Describes MariaDB, MySQL and PostgreSQL. Pure. */
+/* Describes MariaDB, MySQL and PostgreSQL. Any thread. */
 #include "store/description.h"
 
+#include <limits.h>
+#include <pwd.h>
+#include <text/adapters/sql_server/description/parameters.txt.h>
+#include <unistd.h>
+
 #include "adapters/sql_server/sql_store.h"
+#include "base/text.h"
+#include "base/words.h"
+#include "base/yaml.h"
 #include "sql/text/traits.h"
 
 extern const struct dr_store_holds dr_mysql_holds;
+extern const struct dr_store_holds dr_postgres_holds;
+
+enum { PASSWD_BYTES = 4096 };
+
+static bool lacks_galera_uuid(const char *words)
+{
+    return dr_starts_with(words, "mariadb:") && strchr(words, '-') == NULL;
+}
+
 const struct dr_store_description dr_mysql_description = {
     .name = "mysql",
     .title = "MariaDB and MySQL",
@@ -13,6 +30,9 @@ const struct dr_store_description dr_mysql_description = {
             .allows_user_alone = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &dr_mysql_holds,
+    .rank = 5,
+    .url_marks = parameters_txt,
+    .identity = {.is_server_wide = true, .ends_at_restart = lacks_galera_uuid},
 #ifdef DROVER_STORE_MARIADB
     .ops = dr_store_mysql_ops,
 #endif
@@ -20,7 +40,31 @@ const struct dr_store_description dr_mysql_description = {
     .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_MARIADB},
 };
 
-extern const struct dr_store_holds dr_postgres_holds;
+/* Whether libpq's password file has a line for any host. */
+static bool has_wildcard_password(void)
+{
+    char path[PATH_MAX], buf[PASSWD_BYTES];
+    struct passwd user, *found = NULL;
+    DR_AUTO(secret) char *text = NULL;
+    (void)getpwuid_r(geteuid(), &user, buf, sizeof buf, &found);
+    const char *home = dr_or_empty(getenv("HOME"))[0] != '\0' ? getenv("HOME")
+                       : found != NULL                        ? found->pw_dir
+                                                              : "";
+    (void)snprintf(path, sizeof path, "%s/.pgpass", home);
+    const char *given = getenv("PGPASSFILE");
+    const char *file = given != NULL && given[0] != '\0' ? given : path;
+    return access(file, R_OK) == 0 &&
+           (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
+            dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
+}
+
+static const char *find_libpq_password(void)
+{
+    return dr_or_empty(getenv("PGSERVICE"))[0] != '\0' || has_wildcard_password()
+               ? "the password of PGSERVICE or of a * in .pgpass"
+               : NULL;
+}
+
 const struct dr_store_description dr_postgres_description = {
     .name = "postgres",
     .title = "PostgreSQL",
@@ -28,8 +72,16 @@ const struct dr_store_description dr_postgres_description = {
             .allows_user_alone = true, .defaults_to_user = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &dr_postgres_holds,
+    .rank = 6,
+    .url_marks = parameters_txt,
+    .example_url = "postgres://host.invalid/db",
+    .find_default_password = find_libpq_password,
+    .identity = {.lasting = "postgresql:"},
 #ifdef DROVER_STORE_POSTGRES
     .ops = dr_store_postgres_ops,
 #endif
-    .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_POSTGRES},
+    .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_POSTGRES,
+                                         .default_schema = "public",
+                                         .has_child_tables = true,
+                                         .has_rebuild_leftovers = true},
 };

@@ -9,11 +9,13 @@
 const struct dr_store_description dr_sqlite_description = {
     .name = "sqlite",
     .title = "SQLite",
-    .url = {.schemes = "sqlite"},
+    .url = {"sqlite", .is_file = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &(const struct dr_store_holds){DR_SQL_LEGAL_KEYS, .has_stable_identity = true},
 #ifdef DROVER_STORE_SQLITE
     .ops = dr_store_sqlite_ops,
 #endif
-    .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_SQLITE},
+    .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_SQLITE,
+                                         .has_row_ids = true,
+                                         .ignores_case = true},
 };

@@ -2,7 +2,7 @@
 /* The decoder for MongoDB documents. The adapter reads the BSON. One thread per state. */
 #include <string.h>
 
-#include "archive/rows/decoders_private.h"
+#include "archive/rows/decoder.h"
 #include "data/document.h"
 
 enum { ID, DOCUMENT, COLUMNS };
@@ -138,7 +138,6 @@ static enum dr_code finish(void *state, struct dr_err *err)
 
 const struct rows_decoder rows_mongodb_decoder = {
     .encoding = "bson",
-    .url_prefix = "mongodb",
     .describe = describe,
     .add_key = add_key,
     .parse_key = parse_key,

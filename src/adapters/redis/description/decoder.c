@@ -2,7 +2,7 @@
 /* The decoder for Redis keys. One thread per state. */
 #include <string.h>
 
-#include "archive/rows/keys_private.h"
+#include "adapters/redis/description/keys_private.h"
 
 enum { KEY, TYPE, VALUE, EXPIRES_AT, PART, COLUMNS };
 enum { ARENA_BYTES = 1024, INSTANT_BYTES = 48 };
@@ -156,7 +156,6 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
 
 const struct rows_decoder rows_redis_decoder = {
     .encoding = "redis-key",
-    .url_prefix = "redis",
     .describe = describe,
     .add_key = add_key,
     .parse_key = parse_key,

@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "archive/rows/keys_private.h"
+#include "adapters/redis/description/keys_private.h"
 #include "base/instant.h"
 #include "base/words.h"
 #include "data/filter.h"

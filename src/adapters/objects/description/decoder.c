@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "adapters/objects/objects.h"
-#include "archive/rows/decoders_private.h"
+#include "archive/rows/decoder.h"
 #include "data/filter.h"
 
 enum { KEY, BYTES, CONTENT_TYPE, MODIFIED, VERSIONS, HEADERS, TAGS, COLUMNS, ARENA_BYTES = 4096 };
@@ -154,7 +154,6 @@ static enum dr_code next(void *state, const struct dr_value **value_out, struct 
 
 const struct rows_decoder rows_objects_decoder = {
     .encoding = DR_OBJECTS_ENCODING,
-    .url_prefix = "s3",
     .describe = describe,
     .add_key = add_key,
     .parse_key = parse_key,

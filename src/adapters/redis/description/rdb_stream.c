@@ -7,7 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "archive/rows/keys_private.h"
+#include "adapters/redis/description/keys_private.h"
 
 enum { ID_BYTES = 16, IS_DELETED = 1, HAS_SAME_FIELDS = 2 };
 

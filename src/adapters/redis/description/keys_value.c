@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "archive/rows/keys_private.h"
+#include "adapters/redis/description/keys_private.h"
 
 enum { DUMP_VALUES = 4, PLAIN_VALUES = 3, BIG_VALUES = 10 };
 enum { CHUNK_BYTES = 64 * 1024, NUMBER_BYTES_MAX = 64 };

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/rows/rdb_private.h"
+#include "adapters/redis/description/rdb_private.h"
 #include "base/array.h"
 #include "base/bytes.h"
 

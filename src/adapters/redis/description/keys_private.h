@@ -2,8 +2,8 @@
 /* What the files of the decoder for Redis keys share. One thread per key. */
 #pragma once
 
-#include "archive/rows/decoders_private.h"
-#include "archive/rows/rdb_private.h"
+#include "adapters/redis/description/rdb_private.h"
+#include "archive/rows/decoder.h"
 
 enum keys_kind {
     KEYS_STRING,

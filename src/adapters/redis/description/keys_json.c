@@ -4,7 +4,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "archive/rows/keys_private.h"
+#include "adapters/redis/description/keys_private.h"
 #include "base/json_write.h"
 
 enum { INSTANT_BYTES = 48, UTF8_BYTES_MAX = 4 };

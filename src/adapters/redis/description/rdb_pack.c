@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "archive/rows/rdb_private.h"
+#include "adapters/redis/description/rdb_private.h"
 #include "base/bytes.h"
 
 enum { LZF_STRING = 3, LZF_LITERALS_MAX = 32, LZF_LONG_MATCH = 7, LZF_MATCH_BYTES_MAX = 264 };
