@@ -69,6 +69,8 @@ fi
 run format on_files '\.[ch]$' clang-format --dry-run --Werror
 run layers tools/check_layers.sh src
 run layers-self tools/check_layers_test.sh
+run store-names tools/check_store_names.py
+run store-names-self tools/check_store_names_test.sh
 run style tools/check_style.sh
 run stored tools/check_stored.py
 run scripts lint_scripts
