@@ -40,9 +40,7 @@ function may_use_adapter(header) {
     return folder == "adapters" ||
         (path == "drover/main.c" && header == "adapters/adapters.h") ||
         # These kinds manage Qdrant itself, which needs no client library.
-        (path ~ /^jobs\/qdrant\// && header ~ /^adapters\/qdrant\//) ||
-        # It shares the form of an archived object with its adapter.
-        (path ~ /^jobs\/s3_purge\// && header == "adapters/objects/objects.h")
+        (path ~ /^jobs\/qdrant\// && header ~ /^adapters\/qdrant\//)
 }
 
 function check_own(header,    other) {

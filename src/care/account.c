@@ -12,8 +12,8 @@
 #include "base/words.h"
 #include "engine/operation/show.h"
 #include "engine/option.h"
-#include "engine/plan/nouns.h"
 #include "engine/secrecy/secrecy.h"
+#include "store/description.h"
 
 enum { FACTS = 128, NUMBER_BYTES = 32, PAIR_BYTES = 72, ERROR_BYTES = 640 };
 

@@ -14,9 +14,9 @@
 #include "engine/operation/stored.h"
 #include "engine/plan/columns.h"
 #include "engine/plan/mask.h"
-#include "engine/plan/nouns.h"
 #include "engine/plan/totals.h"
 #include "engine/plan/warnings.h"
+#include "store/description.h"
 
 enum { ANSWER_BYTES = 512, WHAT_BYTES = 1024, ITEMS_BYTES = 768, STEPS_SHOWN = 6, FEW_ITEMS = 100 };
 

@@ -63,11 +63,11 @@ struct dr_store_description {
     const struct dr_store_exemption *exemptions; /* ends with {0}; may be NULL */
 
     /* Each topic has a header of its own. NULL: the store does not have that feature. */
-    const struct dr_sql_traits *sql;    /* sql/text/traits.h */
-    const struct rows_decoder *decoder; /* archive/rows/decoder.h; SQL rows need none */
-    const struct dr_store_holds *holds;
-    const struct dr_store_purge *purge;
-    const struct dr_store_subject *subject;
+    const struct dr_sql_traits *sql;        /* sql/text/traits.h */
+    const struct rows_decoder *decoder;     /* archive/rows/decoder.h; SQL rows need none */
+    const struct dr_store_holds *holds;     /* store/legal_hold.h */
+    const struct dr_store_purge *purge;     /* engine/store_purge.h */
+    const struct dr_store_subject *subject; /* engine/privacy/subject/store.h */
 };
 
 /* Keeps the pointer. Call it before any thread starts. */
@@ -78,3 +78,5 @@ const struct dr_store_description *const *dr_store_descriptions(void);
 const struct dr_store_description *dr_store_describe(const char *url);
 /* The same by name. */
 const struct dr_store_description *dr_store_describe_name(const char *name);
+/* General words for an unknown store, or for NULL. */
+const struct dr_nouns *dr_nouns_of(const char *url);

@@ -66,6 +66,12 @@ const struct dr_store_description *dr_store_describe(const char *url)
     return dr_store_describe_name(dr_url_engine(url));
 }
 
+const struct dr_nouns *dr_nouns_of(const char *url)
+{
+    static const struct dr_nouns general = {"collection", "COLLECTION", "items"};
+    return dr_store_describe(url) != NULL ? &dr_store_describe(url)->nouns : &general;
+}
+
 const char *dr_store_schemes(void)
 {
     return schemes;

@@ -2,7 +2,7 @@
 /* What the files of the reader share. README.md explains the terms. */
 #pragma once
 
-#include "archive/rows/decoder_private.h"
+#include "archive/rows/decoder.h"
 #include "archive/rows/typed_private.h"
 #include "base/set.h"
 #include "data/filter.h"

@@ -145,7 +145,8 @@ static bool mark_lookups(const json_t *table, const struct dr_subject_place *p)
 /* MongoDB makes a collection at its first write, so it may well be absent. */
 static void mark_place(struct check *c, const struct site *s, const struct dr_subject_place *p)
 {
-    const bool has_all_schemas = s->database[0] == '\0' && draft_is_engine(s->outline, "postgres");
+    const bool has_all_schemas =
+        s->database[0] == '\0' && dr_sql_has_schemas(draft_store(s->outline)->sql);
     const char *here = s->database[0] != '\0' ? s->database : database_of(s->outline);
     const char *home = p->database != NULL ? p->database : database_of(s->outline);
     json_t *table = table_of(s, p);
@@ -198,7 +199,7 @@ static json_t *find_excused(const struct site *s, const char *given)
 {
     char name[URL_BYTES];
     const json_t *first = json_array_get(json_object_get(s->outline, "tables"), 0);
-    const char *database = draft_is_engine(s->outline, "mongodb") ? database_of(first) : NULL;
+    const char *database = draft_store(s->outline)->sql == NULL ? database_of(first) : NULL;
     dr_copy_text(name, sizeof name, given);
     for (char *end = name + strlen(name); end != NULL; end = strrchr(name, '.')) {
         const char *rest = given + (end - name);
@@ -328,7 +329,7 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
         return DR_OK;
     }
     DR_TRY(check_store(c, p->store, p->url, "", err));
-    return p->database != NULL && strcmp(dr_url_engine(p->url), "mysql") == 0
+    return p->database != NULL && dr_store_describe(p->url)->identity.is_server_wide
                ? check_store(c, p->store, p->url, p->database, err)
                : DR_OK;
 }

@@ -13,10 +13,10 @@
 #include "engine/operation/cause.h"
 #include "engine/operation/selection.h"
 #include "engine/operation/steer.h"
-#include "engine/plan/nouns.h"
 #include "engine/queue/history.h"
 #include "engine/queue/neighbours.h"
 #include "obs/log.h"
+#include "store/description.h"
 
 enum { COUNT_BYTES = 32, WHEN_BYTES = 40, URL_BYTES = 512, PLAIN_BYTES = 1024 };
 

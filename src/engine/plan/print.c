@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "engine/plan/columns.h"
-#include "engine/plan/nouns.h"
 #include "obs/log.h"
+#include "store/description.h"
 #include "store/mask.h"
 
 enum { CELL_BYTES = 48, URL_BYTES = 1024, TITLE_WIDTH_MAX = 90 };

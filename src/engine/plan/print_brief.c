@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "engine/plan/columns.h"
-#include "engine/plan/nouns.h"
 #include "obs/log.h"
+#include "store/description.h"
 
 /* The range of bench/README.md, from a purge with children on a slow server to a plain one. */
 enum { SLOW_ITEMS_S = 10000, FAST_ITEMS_S = 200000, TEXT_BYTES = 48, URL_BYTES = 1024 };
