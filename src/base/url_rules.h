@@ -7,8 +7,8 @@
 enum { DR_STORES_MAX = 24 };
 
 struct dr_url_rules {
-    const char *schemes; /* separated by spaces */
-    const char *port;    /* the default, as ":5432"; NULL only with is_file or host_is_database */
+    const char *schemes;           /* separated by spaces */
+    const char *port;              /* the default, as ":5432"; may be NULL */
     const char *password_variable; /* read if the URL has no password; may be NULL */
     bool is_file;                  /* a local path follows the scheme */
     bool host_is_database;         /* as a bucket is; such a URL has no parameters */

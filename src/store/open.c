@@ -28,8 +28,6 @@ void dr_store_add(const struct dr_store_description *store)
     }
     stores[i] = store;
     if (!store->is_internal) {
-        /* Otherwise care/access could not tell what its URLs reach. */
-        assert(store->url.port != NULL || store->url.is_file || store->url.host_is_database);
         dr_url_register(store->name, &store->url);
     }
     if (!store->is_internal && store->ops != NULL) {

@@ -24,6 +24,7 @@ static const struct {
     {"where", "`a = 'x y'`", "`a = 'x  y'`", true},
     {"where", "`a`", "`a AND b OR c`", true},
     {"where", "`a`", "`a AND b || c`", true},
+    {"where", "`a`", "`a # b`", true}, /* a comment only in MariaDB, and the store is unknown */
     {"where", "`a`", "`a AND b XOR c`", true},
     {"where", "`a`", "`x BETWEEN 0 AND a`", true},
     {"where", "`a`", "`NOT (b AND a)`", true},

@@ -112,8 +112,8 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
         u.path = dr_url_next(&u.options, '?');
         u.hosts = dr_url_next(&u.path, '/');
     }
-    const size_t port = strlen(r->engine->url.port);
-    if (u.hosts.len > port &&
+    const size_t port = strlen(dr_or_empty(r->engine->url.port));
+    if (port > 0 && u.hosts.len > port &&
         strncmp(u.hosts.at + u.hosts.len - port, r->engine->url.port, port) == 0) {
         u.hosts.len -= port;
     }
@@ -128,7 +128,9 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
 /* Release *r in any case. */
 static enum dr_code read_reach(const char *url, struct reach *r, struct dr_err *err)
 {
-    *r = (struct reach){.engine = dr_url_rules(url)->port != NULL ? dr_store_describe(url) : NULL,
+    const struct dr_url_rules *rules = dr_url_rules(url);
+    const bool is_server = rules->schemes != NULL && !rules->is_file && !rules->host_is_database;
+    *r = (struct reach){.engine = is_server ? dr_store_describe(url) : NULL,
                         .variables = json_object(),
                         .inner_urls = json_object()};
     if (r->engine == NULL || dr_url_split(url, true).hosts.at == NULL) {
