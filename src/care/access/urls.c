@@ -34,11 +34,6 @@ struct reach {
     char parameter[DR_ACCESS_NAME_BYTES]; /* the one that does, if it is marked */
 };
 
-static bool is_sql(const char *url)
-{
-    return dr_sql_traits_of(url) != NULL;
-}
-
 static bool is_set(const char *variable)
 {
     const char *value = variable == NULL ? NULL : getenv(variable);
@@ -63,7 +58,7 @@ static const char *find_default_password(const struct dr_store_description *stor
 static bool brings_password(const char *url, const struct reach *r)
 {
     struct dr_sqldb_url u;
-    if (!is_sql(url)) {
+    if (dr_sql_traits_of(url) == NULL) {
         return dr_url_split(url, true).user.at != NULL || json_object_size(r->variables) > 0;
     }
     const bool brings = dr_sqldb_url_read(url, &u, NULL) == DR_OK &&
@@ -117,9 +112,11 @@ static struct dr_url_part read_address(const char *url, struct reach *r)
         strncmp(u.hosts.at + u.hosts.len - port, r->engine->url.port, port) == 0) {
         u.hosts.len -= port;
     }
-    dr_str_addf(&r->address, "%s %.*s %.*s?", r->engine->name, is_sql(url) ? 0 : (int)u.scheme.len,
-                url, (int)u.hosts.len, u.hosts.at);
-    if (!is_sql(url) && u.user.at != NULL && strcspn(u.user.at, "/@") < u.user.len) {
+    dr_str_addf(&r->address, "%s %.*s %.*s?", r->engine->name,
+                dr_sql_traits_of(url) != NULL ? 0 : (int)u.scheme.len, url, (int)u.hosts.len,
+                u.hosts.at);
+    if (dr_sql_traits_of(url) == NULL && u.user.at != NULL &&
+        strcspn(u.user.at, "/@") < u.user.len) {
         dr_str_addn(&r->address, u.user.at, u.user.len); /* a driver may take it for a host */
     }
     return u.options;

@@ -14,12 +14,6 @@
 #include "sql/text/sqlscan.h"
 #include "sql/text/traits.h"
 
-static bool can_join_filters(const json_t *job)
-{
-    const struct dr_store_description *store = dr_store_describe(dr_json_get_text(job, "store"));
-    return store != NULL && store->join_filters != NULL;
-}
-
 /* --- SQL expressions -------------------------------------------------------------------------- */
 
 /* If the store has no known dialect, as with a sharded table, a proof must hold in all of them. */
@@ -240,9 +234,10 @@ static const char *find_weaker_key(const json_t *before, const json_t *after)
 /* The approved age can stand in for the new one only if it selects a part of the same items. */
 static bool can_ask(const char *key, const json_t *before, const json_t *after)
 {
+    const struct dr_store_description *store = dr_store_describe(dr_json_get_text(after, "store"));
     return strcmp(key, "where") == 0 ? !depends_on_context(before) && !depends_on_context(after)
            : strcmp(key, "filter") == 0
-               ? can_join_filters(after)
+               ? store != NULL && store->join_filters != NULL
                : dr_age_is_key(key) && !dr_age_can_select_more(after, before);
 }
 
@@ -323,10 +318,8 @@ json_t *dr_policy_join(const json_t *job, const json_t *approved, const char *ke
                    ? join_sql(approved, json_string_value(now), json_string_value(old), is_negated)
                    : NULL;
     }
-    const char *url = dr_json_get_text(approved, "store");
-    return can_join_filters(approved)
-               ? dr_store_describe(url)->join_filters(now, old, is_negated, at)
-               : NULL;
+    const struct dr_store_description *s = dr_store_describe(dr_json_get_text(approved, "store"));
+    return s != NULL && s->join_filters != NULL ? s->join_filters(now, old, is_negated, at) : NULL;
 }
 
 bool dr_policy_has_same_target(const json_t *a, const json_t *b)

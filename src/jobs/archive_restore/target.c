@@ -19,16 +19,6 @@
 #include "sql/text/traits.h"
 #include "store/sharded.h"
 
-static bool is_sql(const char *url)
-{
-    return dr_sql_traits_of(url) != NULL;
-}
-
-static bool has_same_engine(const char *a, const char *b)
-{
-    return dr_url_engine(a) != NULL && dr_url_is_same_engine(a, b);
-}
-
 /* ---- the database ---- */
 
 /* Where the id changes with every start, the address may have to do. */
@@ -76,11 +66,11 @@ static enum dr_code check_engines(const struct dr_request *r, const struct resto
 {
     const struct restore_job *job = r->details;
     const char *own = s->source.store_url;
-    if (has_same_engine(own, r->store_url) || !job->has_url) {
+    if ((dr_url_engine(own) != NULL && dr_url_is_same_engine(own, r->store_url)) || !job->has_url) {
         return DR_OK;
     }
-    const bool has_rows = is_sql(own) || strcmp(own, DR_SHARDED_URL) == 0;
-    if (!has_rows || !is_sql(r->store_url) || job->is_same_database) {
+    const bool has_rows = dr_sql_traits_of(own) != NULL || strcmp(own, DR_SHARDED_URL) == 0;
+    if (!has_rows || dr_sql_traits_of(r->store_url) == NULL || job->is_same_database) {
         return dr_fail(err, DR_INPUT,
                        "job.store: must be the same kind of database as that of operation %" PRId64,
                        s->source.id);
@@ -132,7 +122,7 @@ static enum dr_code aim_at_sql(const struct dr_request *r, struct restore_select
     DR_TRY(dr_sqldb_open_any(url, &t->db, err));
     const struct dr_sqldb_info *info = dr_sqldb_info(t->db);
     const bool keeps_schemas =
-        dr_sql_has_schemas(t->description->sql) && has_same_engine(url, s->source.store_url);
+        dr_sql_has_schemas(t->description->sql) && dr_url_is_same_engine(url, s->source.store_url);
     aim->node = "main";
     if (t->is_other && !keeps_schemas && info->schema != NULL && info->schema[0] != '\0') {
         aim->schema = info->schema;
@@ -213,7 +203,7 @@ enum dr_code restore_aim(const struct dr_request *r, struct dr_store *store,
         DR_TRY(check_into(t->description, s, err));
     }
     DR_TRY(compare_databases(r, s, t, err));
-    if (is_sql(r->store_url) && (t->is_other || job->into != NULL)) {
+    if (dr_sql_traits_of(r->store_url) != NULL && (t->is_other || job->into != NULL)) {
         DR_TRY(aim_at_sql(r, s, t, err));
     } else if (t->description->restore.login_database != NULL && dr_rows_table_count(s->rows) > 0) {
         DR_TRY(aim_at_documents(r, s, t, err));
