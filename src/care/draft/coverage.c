@@ -11,6 +11,7 @@
 #include "base/url.h"
 #include "base/words.h"
 #include "care/draft/draft_private.h"
+#include "engine/privacy/subject/store.h"
 #include "obs/log.h"
 
 enum { URL_BYTES = 4096 };
@@ -158,7 +159,7 @@ static void mark_place(struct check *c, const struct site *s, const struct dr_su
     if (table != NULL && (p->root == NULL || (!dr_json_get_flag(table, "is_placed") &&
                                               (p->mentions == NULL || p->owners != NULL)))) {
         json_decref(draft_reach(s->outline, table, mark_lookups(table, p)));
-    } else if (table == NULL && p->kind == DR_SUBJECT_SQL && is_same_store(p->url, s->url) &&
+    } else if (table == NULL && p->traits->is_sql && is_same_store(p->url, s->url) &&
                (has_all_schemas || strcmp(home, here) == 0)) {
         add_finding(c, "missing", true, s->name, home, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: there is no table ", p->where);
@@ -322,10 +323,10 @@ static enum dr_code check_place(struct check *c, const struct dr_subject_place *
         add_finding(c, "review", true, p->store, p->database, p->table, json_array(), p->where);
         dr_str_addf(c->text, "%s: decide this, then remove \"review\": %s\n", p->where, p->review);
     }
-    if (p->kind == DR_SUBJECT_MONGODB) {
+    if (p->traits->has_outline && !p->traits->is_sql) {
         return check_store(c, p->store, p->url, p->database, err);
     }
-    if (p->kind != DR_SUBJECT_SQL) {
+    if (!p->traits->is_sql) {
         return DR_OK;
     }
     DR_TRY(check_store(c, p->store, p->url, "", err));

@@ -4,21 +4,22 @@
 #include <string.h>
 
 #include "archive/rows/cell.h"
+#include "data/warning.h"
 #include "engine/job/sample.h"
-#include "jobs/redis/purge/names.h"
 #include "jobs/subject_erase/search_private.h"
+#include "store/description.h"
 
 struct reading {
     struct subject_search *search;
     struct subject_site *site;
-    json_t *withheld_ids; /* see subject_points_withheld */
+    const struct dr_set *withheld_ids; /* see subject_items_withheld */
     bool with_values;
     bool needs_all; /* otherwise documents are only read to see who else they belong to */
 };
 
 static bool has_names(const struct subject_site *site)
 {
-    return site->place->kind == DR_SUBJECT_REDIS || site->place->kind == DR_SUBJECT_OBJECTS;
+    return site->place->traits->key_field == NULL;
 }
 
 static void match_key(const struct reading *r, const char *key, size_t bytes)
@@ -32,8 +33,8 @@ static void take_name(const struct reading *r, const struct dr_item *item)
 {
     DR_AUTO(str) struct dr_str quoted = {0};
     match_key(r, item->key, item->key_len);
-    if (r->site->place->kind == DR_SUBJECT_REDIS) {
-        dr_redis_name_add_quoted(item->key, item->key_len, &quoted);
+    if (r->site->place->traits->quote_key != NULL) {
+        r->site->place->traits->quote_key(item->key, item->key_len, &quoted);
         subject_push(r->search, r->site->keys, json_pack("[s]", quoted.data));
     }
 }
@@ -48,7 +49,7 @@ static bool is_exact(const struct reading *r, const json_t *fields)
                     subject_values_match(r->search, r->site, i, fields, NULL)) ||
                    is_equal;
     }
-    return is_equal || p->kind != DR_SUBJECT_MONGODB;
+    return is_equal || !p->traits->has_collations;
 }
 
 static void keep_field(const struct reading *r, const json_t *fields, const char *path, json_t *row)
@@ -81,21 +82,25 @@ static json_t *row_of(const struct reading *r, const json_t *fields)
     return row;
 }
 
-/* The fields of a point are its payload, and its id. */
-static json_t *fields_of_point(const struct reading *r, const json_t *point)
+json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item)
 {
-    json_t *payload = json_object_get(point, "payload");
-    json_t *fields = json_is_object(payload) ? json_copy(payload) : json_object();
-    DR_AUTO(json) json_t *ids = json_array();
-    subject_extract(r->search, point, "id", ids);
-    if (json_array_size(ids) > 0) {
-        const json_t *id = json_array_get(ids, 0);
-        match_key(r, json_string_value(id), json_string_length(id));
+    if (traits->fields_member == NULL || item == NULL) {
+        return json_incref(item);
     }
-    if (json_object_get(fields, "id") == NULL) {
-        dr_json_put(&fields, "id", json_incref(ids));
-    }
+    json_t *fields =
+        json_pack("{s:O*}", traits->key_field, json_object_get(item, traits->key_field));
+    (void)json_object_update(fields, json_object_get(item, traits->fields_member));
     return fields;
+}
+
+static void match_key_field(const struct reading *r, const json_t *key)
+{
+    DR_AUTO(json) json_t *texts = json_array();
+    subject_extract(r->search, key, "", texts);
+    const json_t *text = json_array_get(texts, 0);
+    if (text != NULL) {
+        match_key(r, json_string_value(text), json_string_length(text));
+    }
 }
 
 /* A mask replaces all entries of a list, also those that mention somebody else. */
@@ -117,17 +122,16 @@ static bool mentions_others(const struct reading *r, json_t *row)
     return does;
 }
 
-/* An id may stand under several shard keys, so a point's is "ID\nSHARD KEY". Other items have no
- * shard key. */
+/* An id may stand under several shard keys, and is then named "ID\nSHARD KEY". */
 static void name_item(const struct reading *r, const struct dr_archive_item *item,
                       const json_t *fields, struct dr_str *id)
 {
-    const json_t *key = json_object_get(fields, "shard_key");
+    const json_t *key = json_object_get(fields, r->site->place->traits->shard_member);
     dr_str_addn(id, item->key, item->key_len);
-    if (r->site->place->kind != DR_SUBJECT_QDRANT || key == NULL || json_is_null(key)) {
+    if (key == NULL || json_is_null(key)) {
         return;
     }
-    const bool is_withheld = json_object_get(r->withheld_ids, dr_str_text(id)) != NULL;
+    const bool is_withheld = dr_set_has_text(r->withheld_ids, dr_str_text(id));
     if (json_is_string(key)) {
         dr_str_addf(id, "\n\"%s", json_string_value(key));
     } else {
@@ -148,8 +152,9 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     }
     DR_AUTO(json) json_t *item = dr_cell_row_json(row);
     DR_AUTO(json)
-    json_t *fields =
-        site->place->kind == DR_SUBJECT_QDRANT ? fields_of_point(r, item) : json_incref(item);
+    json_t *fields = subject_item_fields(site->place->traits, item);
+    json_t *key = json_object_get(item, site->place->traits->key_field);
+    match_key_field(r, key);
     const bool is_first = row->position.part <= 1;
     const bool is_large = json_object_get(item, "$json") != NULL;
     DR_AUTO(json) json_t *kept = row_of(r, fields);
@@ -174,8 +179,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
         if (is_first && has_names(site)) {
             take_name(r, &(struct dr_item){.key = row->item->key, .key_len = row->item->key_len});
         } else if (!has_names(site)) {
-            const char *key = site->place->kind == DR_SUBJECT_MONGODB ? "_id" : "id";
-            subject_push(s, site->keys, json_pack("[O]", json_object_get(item, key)));
+            subject_push(s, site->keys, json_pack("[O]", key));
         }
         subject_push(s, site->rows, json_incref(kept));
         if (s->wants_items && !site->is_mention) {
@@ -220,8 +224,9 @@ static bool has_texts(const struct subject_site *site)
     return false;
 }
 
-enum dr_code subject_sample_job(json_t *job, bool with_values, dr_sample_visit *visit, void *arg,
-                                struct dr_err *err)
+/* Plans the job, which it takes, and visits all that it selects. NULL stands for invalid text. */
+static enum dr_code sample_job(json_t *job, bool with_values, dr_sample_visit *visit, void *arg,
+                               struct dr_err *err)
 {
     static const struct dr_job_rules no_rules = {0};
     struct dr_prepared p = {0};
@@ -235,33 +240,137 @@ enum dr_code subject_sample_job(json_t *job, bool with_values, dr_sample_visit *
     return rc;
 }
 
+enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,
+                                const struct dr_subject_scan *scan, dr_sample_visit *visit,
+                                void *arg, struct dr_err *err)
+{
+    json_t *job = traits->scan_job(scan);
+    dr_json_put(&job, "store", json_string(url));
+    dr_json_put(&job, "allow_scan", json_true());
+    dr_json_put(&job, "whole_collection", json_true());
+    dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
+    return sample_job(job, traits->key_field != NULL, visit, arg, err);
+}
+
+struct dr_set subject_items_withheld(const struct subject_site *site)
+{
+    struct dr_set ids = {0};
+    const char *id;
+    json_t *ignored;
+    json_object_foreach(site->withheld, id, ignored)
+    {
+        if (site->place->traits->shard_member != NULL && strchr(id, '\n') != NULL) {
+            (void)dr_set_add(&ids, id, strcspn(id, "\n"));
+        }
+    }
+    return ids;
+}
+
+static void spell_paths(const struct subject_site *site)
+{
+    const struct dr_subject_place *p = site->place;
+    for (uint32_t i = 0; p->traits->spell_path != NULL && i < p->lookup_count; i++) {
+        const bool has_values = json_array_size(site->values[i].tuples) > 0;
+        for (uint32_t k = 0; has_values && k < p->lookup[i].term_count; k++) {
+            const char *path = p->lookup[i].term[k].field;
+            if (path != NULL && json_object_get(site->spellings, path) == NULL) {
+                (void)json_object_set_new(site->spellings, path,
+                                          p->traits->spell_path(p, path, site->blind_paths));
+            }
+        }
+    }
+}
+
 void subject_items_read(struct subject_search *s, struct subject_site *site)
 {
-    const enum dr_subject_store kind = site->place->kind;
+    const struct dr_store_subject *traits = site->place->traits;
+    DR_AUTO(set) struct dr_set withheld_ids = subject_items_withheld(site);
     const bool is_direct = subject_site_starts_at_identity(site);
     const bool needs_all = s->wants_items || json_object_size(site->wanted) > 0 ||
                            (!has_names(site) && is_direct) ||
-                           (kind == DR_SUBJECT_MONGODB && has_texts(site));
+                           (traits->has_collations && has_texts(site));
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
-    struct reading r = {s, site, NULL, needs_all || is_judged, needs_all};
+    struct reading r = {s, site, &withheld_ids, needs_all || is_judged, needs_all};
     site->near_misses = 0;
-    /* The plans of Redis only estimate. */
-    site->is_read = r.with_values || is_direct || !s->is_erasing || kind == DR_SUBJECT_REDIS ||
+    site->is_read = r.with_values || is_direct || !s->is_erasing || traits->only_estimates ||
                     site->action == DR_SUBJECT_KEEP || site->take != NULL;
-    if (kind == DR_SUBJECT_QDRANT) {
-        subject_points_spell(s, site);
-        r.withheld_ids = subject_points_withheld(s, site);
-        r.with_values = true; /* for the shard keys */
-    }
+    r.with_values |= traits->shard_member != NULL || (traits->only_estimates && !has_names(site));
+    spell_paths(site);
     DR_AUTO(json) json_t *jobs = site->is_read ? subject_jobs(s, site, SUBJECT_READ) : NULL;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         struct dr_err err = {0};
-        const enum dr_code rc = subject_sample_job(json_incref(json_array_get(jobs, i)),
-                                                   r.with_values, take_batch, &r, &err);
+        const enum dr_code rc =
+            sample_job(json_incref(json_array_get(jobs, i)), r.with_values, take_batch, &r, &err);
         if (rc != DR_OK && subject_ok(s)) {
             s->err = err;
             (void)subject_check(s, site, rc);
         }
     }
-    json_decref(r.withheld_ids);
+}
+
+/* ---- the other copy of a reshard ---- */
+
+void subject_items_doubt(struct subject_search *s, const struct subject_site *site,
+                         const char *collection, const char *reason)
+{
+    dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s was not searched in full: %s", collection,
+            reason);
+    subject_push(s, s->unsearched,
+                 json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
+                           "reason", reason));
+}
+
+static void note_id(void *ids, json_t *row, const char *id, size_t bytes)
+{
+    (void)dr_set_add(ids, id, bytes);
+}
+
+/* A copy that cannot be searched does not prevent the erasure. */
+static void search_copy(struct subject_search *s, const struct subject_site *site,
+                        const struct dr_subject_place *p, json_int_t op_id)
+{
+    const struct dr_subject_term *term = &p->lookup[0].term[0];
+    struct subject_site copy = *site;
+    copy.place = p;
+    copy.root = &copy;
+    copy.take = note_id;
+    DR_AUTO(set) struct dr_set ids = {0}, blind = {0};
+    copy.take_arg = &ids;
+    copy.spellings = json_object();
+    copy.blind_paths = &blind;
+    subject_items_read(s, &copy);
+    if (s->rc != DR_NOMEM && (!subject_ok(s) || blind.count > 0)) {
+        s->rc = DR_OK;
+        dr_err_clear(&s->err);
+        subject_items_doubt(s, site, p->table,
+                            "it is a reshard's other copy and could not be read; finish the "
+                            "reshard or roll it back, and erase again");
+    }
+    if (ids.count > 0) {
+        subject_push(s, s->left_copies,
+                     json_pack("{s:s, s:s, s:s, s:s, s:I, s:b}", "store", p->store, "table",
+                               p->table, "column",
+                               term->field != NULL ? term->field : p->traits->key_field, "holds",
+                               "copies", "items", (json_int_t)ids.count, "kept", false));
+        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
+                "%s: %s that stay in %s, the other copy of the reshard in "
+                "operation %" JSON_INTEGER_FORMAT ": %zu; finish the reshard or "
+                "roll it back, or delete that copy if the reshard was stopped",
+                site->name, dr_store_describe(p->url)->nouns.items, p->table, op_id, ids.count);
+    }
+    json_decref(copy.spellings);
+}
+
+void subject_items_search_copies(struct subject_search *s, const struct subject_site *site,
+                                 struct dr_queue *q)
+{
+    DR_AUTO(set) struct dr_set copies = {0};
+    struct dr_subject_place p = *site->place;
+    if (p.traits->find_copies != NULL && site->action == DR_SUBJECT_DELETE) {
+        s->rc = p.traits->find_copies(q, s->map, site->place, &copies, &s->err);
+    }
+    for (size_t i = 0, bytes = 0; subject_ok(s) && i < copies.count; i++) {
+        p.table = dr_set_key(&copies, i, &bytes);
+        search_copy(s, site, &p, (json_int_t)dr_set_get(&copies, p.table, bytes));
+    }
 }

@@ -4,37 +4,25 @@
 #include <assert.h>
 #include <string.h>
 
-#include "jobs/redis/purge/kind.h"
-#include "jobs/redis/purge/names.h"
 #include "jobs/subject_erase/search_private.h"
 
 /* A job stays well below the 4 MiB of a JSON text. */
-enum { JOB_BYTES_MAX = 2 * 1024 * 1024 };
-
-/* Some tuples, and what they are compared with. */
-struct selection {
-    const struct dr_subject_lookup *lookup; /* NULL: `column`, or else the key that was read */
-    const char *const *column;
-    uint32_t column_count;
-    const json_t *tuples;
-    size_t from, upto;
-    const json_t *spellings; /* of the site */
-};
+enum { JOB_BYTES_MAX = 2 * 1024 * 1024, TUPLES_MAX = 100000 };
 
 struct writer {
     struct subject_search *search;
     const struct subject_site *site;
     enum subject_use use;
     json_t *jobs;
-    json_t *spared; /* Qdrant: a condition for the points that stay; or NULL */
+    json_t *spared; /* see dr_subject_selection */
 };
 
-static const char *text_at(const struct selection *sel, size_t n, uint32_t term)
+const char *dr_subject_text(const struct dr_subject_selection *sel, size_t n, uint32_t term)
 {
     return json_string_value(json_array_get(json_array_get(sel->tuples, n), term));
 }
 
-static json_t *keys_json(const struct selection *sel)
+json_t *dr_subject_keys(const struct dr_subject_selection *sel)
 {
     json_t *keys = json_array();
     for (size_t n = sel->from; n < sel->upto; n++) {
@@ -128,7 +116,7 @@ static json_t *relations_json(const struct writer *w)
     return list;
 }
 
-static json_t *sql_job(const struct writer *w, const struct selection *sel)
+static json_t *sql_job(const struct writer *w, const struct dr_subject_selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
     assert(t != NULL);
@@ -141,8 +129,8 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
                             is_masking(w) ? "sql.mask"
                             : is_family   ? "sql.purge-family"
                                           : "sql.purge",
-                            "database", t->schema, "table", t->listed_name, "keys", keys_json(sel),
-                            "keys_columns", columns);
+                            "database", t->schema, "table", t->listed_name, "keys",
+                            dr_subject_keys(sel), "keys_columns", columns);
     if (is_family) {
         dr_json_put(&job, "relations", relations_json(w));
     } else if (t->key.count == 0) {
@@ -151,67 +139,17 @@ static json_t *sql_job(const struct writer *w, const struct selection *sel)
     return job;
 }
 
-/* ---- MongoDB and Qdrant ---- */
+/* ---- the other stores ---- */
 
-/* Whether the text may stand for a value of this type. Then `form` is its usual form. */
-static bool may_be(const struct dr_subject_term *t, enum dr_subject_type type, const char *text,
-                   struct dr_str *form)
+bool dr_subject_may_be(const struct dr_subject_term *t, enum dr_subject_type type, const char *text)
 {
-    dr_str_clear(form);
-    dr_str_add(form, text);
-    if (t->piece_count > 1 || (t->type != type && t->type != DR_SUBJECT_ANY)) {
-        return false;
-    }
-    return subject_convert(type, form) && strcmp(dr_str_text(form), text) == 0;
-}
-
-static bool may_be_string(const struct dr_subject_term *t)
-{
-    return t->piece_count > 1 || t->type == DR_SUBJECT_ANY || t->type == DR_SUBJECT_STRING ||
-           t->type == DR_SUBJECT_HEX;
-}
-
-static json_t *any_case_json(const char *text, struct dr_str *pattern)
-{
-    dr_str_clear(pattern);
-    for (dr_str_addc(pattern, '^'); *text != '\0'; text++) {
-        dr_str_addf(pattern, "%s%c", strchr("\\^$.|?*+()[]{}", *text) != NULL ? "\\" : "", *text);
-    }
-    dr_str_add(pattern, "\\z");
-    return json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern", pattern->data, "options",
-                     "i");
-}
-
-/* {"$in": [...]} with each type that the values of a term may have. */
-static json_t *mongodb_condition(const struct selection *sel, uint32_t term, size_t from,
-                                 size_t upto)
-{
-    const struct dr_subject_term *t = &sel->lookup->term[term];
     DR_AUTO(str) struct dr_str form = {0};
-    json_t *list = json_array();
-    for (size_t n = from; n < upto; n++) {
-        const char *text = text_at(sel, n, term);
-        int64_t number = 0;
-        if (may_be_string(t)) {
-            dr_json_push(&list, t->ignores_case ? any_case_json(text, &form) : json_string(text));
-        }
-        if (may_be(t, DR_SUBJECT_INTEGER, text, &form) && dr_parse_i64(text, &number)) {
-            dr_json_push(&list, json_integer(number));
-        }
-        if (may_be(t, DR_SUBJECT_OBJECT_ID, text, &form)) {
-            dr_json_push(&list, json_pack("{s:s}", "$oid", text));
-        }
-        if (may_be(t, DR_SUBJECT_UUID, text, &form)) {
-            dr_json_push(&list, json_pack("{s:s}", "$uuid", text));
-        }
-        if (t->type == DR_SUBJECT_BOOLEAN) {
-            dr_json_push(&list, json_boolean(text[0] == 't'));
-        }
-    }
-    return json_pack("{s:o}", "$in", list);
+    dr_str_add(&form, text);
+    return t->piece_count == 1 && (t->type == type || t->type == DR_SUBJECT_ANY) &&
+           subject_convert(type, &form) && strcmp(dr_str_text(&form), text) == 0;
 }
 
-static uint32_t count_varying(const struct dr_subject_lookup *l)
+uint32_t dr_subject_count_varying(const struct dr_subject_lookup *l)
 {
     uint32_t count = 0;
     while (count < l->term_count && !l->term[count].is_constant) {
@@ -220,171 +158,13 @@ static uint32_t count_varying(const struct dr_subject_lookup *l)
     return count;
 }
 
-static json_t *mongodb_filter(const struct selection *sel)
-{
-    const struct dr_subject_lookup *l = sel->lookup;
-    if (l == NULL) {
-        return json_pack("{s:{s:o}}", "_id", "$in", keys_json(sel));
-    }
-    DR_AUTO(json) json_t *list = json_array();
-    const uint32_t varying = count_varying(l);
-    for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
-        json_t *all = json_object();
-        for (uint32_t i = 0; i < varying; i++) {
-            dr_json_put(&all, l->term[i].field, mongodb_condition(sel, i, n, n + 1));
-        }
-        dr_json_push(&list, all);
-    }
-    json_t *filter = varying > 1 ? json_pack("{s:O}", "$or", list)
-                                 : json_pack("{s:o}", l->term[0].field,
-                                             mongodb_condition(sel, 0, sel->from, sel->upto));
-    for (uint32_t i = varying; i < l->term_count; i++) {
-        dr_json_put(&filter, l->term[i].field, mongodb_condition(sel, i, 0, 1));
-    }
-    return filter;
-}
-
-/* Adds a condition for each spelling of the field. Takes the reference of `match`. */
-static void add_matches(const struct selection *sel, const char *field, json_t *match, json_t **any)
-{
-    const json_t *spellings = json_object_get(sel->spellings, field);
-    for (size_t i = 0; i == 0 || i < json_array_size(spellings); i++) {
-        const char *key = json_string_value(json_array_get(spellings, i));
-        dr_json_push(any,
-                     json_pack("{s:s, s:O}", "key", key != NULL ? key : field, "match", match));
-    }
-    json_decref(match);
-}
-
-/* Qdrant takes a list of numbers or one of strings. A point's id is a number or a UUID. */
-static json_t *qdrant_condition(const struct selection *sel, uint32_t term, size_t from,
-                                size_t upto)
-{
-    const struct dr_subject_term *t = &sel->lookup->term[term];
-    json_t *lists[] = {json_array(), json_array()};
-    json_t *any = json_array();
-    DR_AUTO(str) struct dr_str form = {0};
-    for (size_t n = from; n < upto; n++) {
-        const char *text = text_at(sel, n, term);
-        int64_t number = 0;
-        if (may_be(t, DR_SUBJECT_INTEGER, text, &form) && dr_parse_i64(text, &number) &&
-            (t->field != NULL || number >= 0)) {
-            dr_json_push(&lists[0], json_integer(number));
-        }
-        if (t->field == NULL ? may_be(t, DR_SUBJECT_UUID, text, &form)
-                             : t->piece_count > 1 || t->type != DR_SUBJECT_INTEGER) {
-            dr_json_push(&lists[1], json_string(text));
-        }
-    }
-    for (size_t i = 0; i < 2; i++) {
-        if (t->type == DR_SUBJECT_BOOLEAN && i == 1) {
-            add_matches(sel, t->field,
-                        json_pack("{s:b}", "value", text_at(sel, from, term)[0] == 't'), &any);
-        } else if (t->field != NULL && json_array_size(lists[i]) > 0) {
-            add_matches(sel, t->field, json_pack("{s:O}", "any", lists[i]), &any);
-        } else if (lists[i] == NULL || json_array_size(lists[i]) > 0) {
-            dr_json_push(&any, json_pack("{s:O}", "has_id", lists[i]));
-        }
-        json_decref(lists[i]);
-    }
-    if (json_array_size(any) == 0) { /* an empty "should" would match every point */
-        dr_json_push(&any, json_pack("{s:[s]}", "has_id", "00000000-0000-0000-0000-000000000000"));
-        return json_pack("{s:O, s:o}", "must", any, "must_not", any);
-    }
-    return json_pack("{s:o}", "should", any);
-}
-
-static json_t *qdrant_filter(const struct selection *sel, json_t *spared)
-{
-    if (sel->lookup == NULL) {
-        return json_pack("{s:[{s:o}]}", "must", "has_id", keys_json(sel));
-    }
-    const uint32_t varying = count_varying(sel->lookup);
-    DR_AUTO(json) json_t *any = json_array();
-    json_t *all = json_array();
-    for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
-        json_t *terms = json_array();
-        for (uint32_t i = 0; i < varying; i++) {
-            dr_json_push(&terms, qdrant_condition(sel, i, n, n + 1));
-        }
-        dr_json_push(&any, json_pack("{s:o}", "must", terms));
-    }
-    dr_json_push(&all, varying > 1 ? json_pack("{s:O}", "should", any)
-                                   : qdrant_condition(sel, 0, sel->from, sel->upto));
-    for (uint32_t i = varying; i < sel->lookup->term_count; i++) {
-        dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
-    }
-    return json_pack("{s:o, s:O*}", "must", all, "must_not", spared);
-}
-
-/* The ids that must stay, as a condition. NULL unless the collection has shard keys. */
-static json_t *withheld_points(const struct writer *w)
-{
-    const char *id;
-    json_t *ids = subject_points_withheld(w->search, w->site), *list = json_array(), *ignored;
-    json_object_foreach(ids, id, ignored)
-    {
-        subject_push(w->search, list, json_loads(id, JSON_DECODE_ANY, NULL));
-    }
-    json_t *condition = json_object_size(ids) > 0 ? json_pack("{s:O}", "has_id", list) : NULL;
-    (void)subject_have(w->search, condition != NULL || json_object_size(ids) == 0);
-    json_decref(list);
-    json_decref(ids);
-    return condition;
-}
-
-/* ---- Redis and S3 ---- */
-
-static json_t *names_job(const struct writer *w, const struct selection *sel)
-{
-    const bool is_redis = w->site->place->kind == DR_SUBJECT_REDIS;
-    const bool is_list = sel->lookup == NULL || sel->lookup->by == DR_SUBJECT_BY_KEY;
-    json_t *list = json_array();
-    for (size_t n = sel->from; n < sel->upto; n++) {
-        const char *text = text_at(sel, n, 0);
-        DR_AUTO(str) struct dr_str quoted = {0};
-        if (is_redis && sel->lookup != NULL && text[0] == '"') {
-            dr_redis_name_add_quoted(text, strlen(text), &quoted);
-            text = quoted.data;
-        }
-        dr_json_push(&list, json_string(text));
-    }
-    return json_pack("{s:s, s:o}", "kind", is_redis ? "redis.purge" : "s3.purge",
-                     is_list    ? "keys"
-                     : is_redis ? "match"
-                                : "prefixes",
-                     list);
-}
-
 /* ---- choosing ---- */
-
-static json_t *make_job(const struct writer *w, const struct selection *sel)
-{
-    const struct dr_subject_place *p = w->site->place;
-    switch (p->kind) {
-    case DR_SUBJECT_SQL:
-        return sql_job(w, sel);
-    case DR_SUBJECT_MONGODB:
-        return json_pack("{s:s, s:s, s:[s], s:o, s:b}", "kind",
-                         is_masking(w) ? "mongodb.mask" : "mongodb.purge", "database", p->database,
-                         "collections", p->table, "filter", mongodb_filter(sel), "exact_types",
-                         true);
-    case DR_SUBJECT_QDRANT:
-        return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", p->table,
-                         "filter", qdrant_filter(sel, w->spared));
-    case DR_SUBJECT_REDIS:
-    case DR_SUBJECT_OBJECTS:
-        break;
-    }
-    return names_job(w, sel);
-}
 
 /* At least the bytes that a tuple takes in a job. */
 static size_t weigh(const struct writer *w, const json_t *tuple)
 {
     enum { PUNCTUATION = 8, CONDITION_BYTES = 400 };
-    const enum dr_subject_store kind = w->site->place->kind;
-    const bool has_forms = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
+    const bool has_forms = w->site->place->traits->key_field != NULL; /* a filter tries each type */
     size_t bytes = 0;
     for (size_t i = 0; i < json_array_size(tuple); i++) {
         const json_t *value = json_array_get(tuple, i);
@@ -402,10 +182,11 @@ static size_t weigh(const struct writer *w, const json_t *tuple)
 }
 
 /* A mention is cleared only in the column that names the person. */
-static json_t *mask_json(const struct writer *w, const struct selection *sel)
+static json_t *mask_json(const struct writer *w, const struct dr_subject_selection *sel)
 {
     const struct dr_sql_table *t = w->site->table;
-    const uint32_t count = sel->lookup != NULL ? count_varying(sel->lookup) : sel->column_count;
+    const uint32_t count =
+        sel->lookup != NULL ? dr_subject_count_varying(sel->lookup) : sel->column_count;
     const char *name;
     json_t *mask;
     json_t *own = json_object();
@@ -428,17 +209,21 @@ static json_t *mask_json(const struct writer *w, const struct selection *sel)
 
 /* The person may well be the only one in a table, and a missing index must not prevent an erasure.
  */
-static void add_jobs(struct writer *w, struct selection sel)
+static void add_jobs(struct writer *w, struct dr_subject_selection sel)
 {
     const struct dr_subject_place *p = w->site->place;
     const size_t count = json_array_size(sel.tuples);
+    const size_t most = p->traits->tuples_max > 0 ? p->traits->tuples_max : TUPLES_MAX;
+    sel.place = p;
+    sel.is_masking = is_masking(w);
+    sel.spared = w->spared;
     sel.spellings = w->site->spellings;
     for (; subject_ok(w->search) && sel.upto < count; sel.from = sel.upto) {
-        for (size_t bytes = 0; sel.upto < count && bytes < JOB_BYTES_MAX &&
-                               sel.upto - sel.from < DR_REDIS_PATTERNS_MAX;) {
+        for (size_t bytes = 0;
+             sel.upto < count && bytes < JOB_BYTES_MAX && sel.upto - sel.from < most;) {
             bytes += weigh(w, json_array_get(sel.tuples, sel.upto++));
         }
-        json_t *job = make_job(w, &sel);
+        json_t *job = p->traits->is_sql ? sql_job(w, &sel) : p->traits->select_job(&sel);
         dr_json_put(&job, "store", json_string(p->url));
         dr_json_put(&job, "allow_scan", json_true());
         dr_json_put(&job, "whole_collection", json_true());
@@ -459,9 +244,9 @@ static void add_by_values(struct writer *w)
     const struct subject_site *site = w->site;
     for (uint32_t i = 0; site->root == site && i < site->place->lookup_count; i++) {
         const json_t *asked = w->use == SUBJECT_LOOK_AGAIN ? json_array_get(site->asked, i) : NULL;
-        add_jobs(
-            w, (struct selection){.lookup = &site->place->lookup[i],
-                                  .tuples = json_is_array(asked) ? asked : site->values[i].tuples});
+        add_jobs(w, (struct dr_subject_selection){
+                        .lookup = &site->place->lookup[i],
+                        .tuples = json_is_array(asked) ? asked : site->values[i].tuples});
     }
     for (size_t i = 0; i < w->search->link_count; i++) {
         const struct subject_link *l = w->search->link[i];
@@ -470,9 +255,9 @@ static void add_by_values(struct writer *w)
             (site->action == DR_SUBJECT_MASK || l->parent->action != DR_SUBJECT_DELETE)) {
             json_t *tuples =
                 subject_rows_tuples(w->search, l->parent, 0, l->key->parent_column, count);
-            add_jobs(w, (struct selection){.column = l->key->child_column,
-                                           .column_count = count,
-                                           .tuples = tuples});
+            add_jobs(w, (struct dr_subject_selection){.column = l->key->child_column,
+                                                      .column_count = count,
+                                                      .tuples = tuples});
             json_decref(tuples);
         }
     }
@@ -483,15 +268,15 @@ static void add_by_keys(struct writer *w)
     const struct dr_sql_table *t = w->site->table;
     const char *column[DR_KEY_PARTS_MAX];
     if (t == NULL) {
-        add_jobs(w, (struct selection){.tuples = w->site->keys});
+        add_jobs(w, (struct dr_subject_selection){.tuples = w->site->keys});
         return;
     }
     for (uint32_t i = 0; i < t->key.count; i++) {
         column[i] = t->column[t->key.at[i]].name;
     }
     json_t *tuples = subject_rows_tuples(w->search, w->site, 0, column, t->key.count);
-    add_jobs(w,
-             (struct selection){.column = column, .column_count = t->key.count, .tuples = tuples});
+    add_jobs(w, (struct dr_subject_selection){
+                    .column = column, .column_count = t->key.count, .tuples = tuples});
     json_decref(tuples);
 }
 
@@ -517,11 +302,13 @@ json_t *subject_jobs(struct subject_search *s, const struct subject_site *site,
     struct writer w = {s, site, use, json_array(), NULL};
     const struct dr_sql_table *t = site->table;
     const bool has_keys = t != NULL ? t->key.count > 0 && t->key.count <= DR_KEY_PARTS_MAX
-                                    : site->place->kind == DR_SUBJECT_REDIS;
+                                    : site->place->traits->only_estimates;
     const bool has_several_mentions = site->is_mention && json_object_size(site->place->mask) > 1;
     const bool needs_keys = use != SUBJECT_READ && is_inexact(site);
-    if (needs_keys && site->place->kind == DR_SUBJECT_QDRANT) {
-        w.spared = withheld_points(&w);
+    DR_AUTO(set) struct dr_set spared = subject_items_withheld(site);
+    for (size_t i = 0; needs_keys && i < spared.count; i++) {
+        w.spared = i > 0 ? w.spared : json_array();
+        subject_push(s, w.spared, json_loads(dr_set_key(&spared, i, NULL), JSON_DECODE_ANY, NULL));
     }
     if (w.spared != NULL) { /* an id alone could name somebody else's point under another key */
         add_by_values(&w);

@@ -60,9 +60,6 @@ void subject_archives_search(struct subject_search *s, struct dr_queue *q,
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a);
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
 
-/* points.c: fills s->left_copies from the collections that reshards have not dropped. */
-void subject_points_search_copies(struct subject_search *s, struct dr_queue *q);
-
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */
 enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_context *context,
                                      struct dr_err *err);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/table/outline.h"
@@ -145,7 +146,8 @@ static bool takes_ids(const struct subject_search *s, const struct subject_site 
         return false; /* 7.0 is not somebody else's id */
     }
     if (l->source != NULL) {
-        return s->site[l->source->index]->is_person && strcmp(name, "_id") == 0;
+        return s->site[l->source->index]->is_person &&
+               dr_is_same_text(name, l->source->traits->key_field);
     }
     return !site->is_partial && json_array_size(site->values[i].tuples) > 0 &&
            dr_outline_has_word(name, DR_GUESS_PEOPLE) && dr_outline_has_word(name, "id uuid");

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
@@ -39,10 +40,18 @@ const struct dr_subject_term *subject_identity_term(const struct dr_subject_look
                : NULL;
 }
 
+const char *subject_key_of(const struct subject_site *site)
+{
+    const struct dr_sql_table *t = site->table;
+    return t == NULL           ? site->place->traits->key_field
+           : t->key.count == 1 ? t->column[t->key.at[0]].name
+                               : NULL;
+}
+
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l)
 {
     const struct dr_sql_table *t = site->table;
-    return t == NULL ? strcmp(l->term[0].field, "_id") == 0
+    return t == NULL ? dr_is_same_text(l->term[0].field, subject_key_of(site))
                      : t->key.count == 1 &&
                            dr_sql_table_column(t, l->term[0].field) == &t->column[t->key.at[0]];
 }
@@ -62,8 +71,7 @@ const char *subject_account_field(const struct subject_search *s, const struct s
                                   const struct subject_site *people)
 {
     const struct dr_subject_lookup *by_key = subject_key_lookup(people);
-    const struct dr_sql_table *t = people->table;
-    const char *key = t != NULL && t->key.count == 1 ? t->column[t->key.at[0]].name : "_id";
+    const char *key = subject_key_of(people) != NULL ? subject_key_of(people) : "_id";
     if (!people->is_person || site->is_person || site->is_mention || site->root != site) {
         return NULL;
     }
@@ -108,8 +116,7 @@ void subject_people_choose_sites(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         struct subject_site *site = s->site[i];
         const struct dr_subject_place *p = site->place;
-        site->is_person = (p->kind == DR_SUBJECT_SQL || p->kind == DR_SUBJECT_MONGODB) &&
-                          subject_site_starts_at_identity(site) &&
+        site->is_person = p->traits->can_hold_people && subject_site_starts_at_identity(site) &&
                           (p->people != NULL ? json_is_true(p->people) : seems_people(site));
         site->joined =
             site->is_person && site->table != NULL ? subject_find_joined(site->table) : NULL;
@@ -122,7 +129,8 @@ void subject_people_choose_sites(struct subject_search *s)
             }
         }
         for (uint32_t k = 0; site->is_person && k < p->lookup_count; k++) {
-            for (uint32_t n = 0; n < p->lookup[k].term_count; n++) {
+            for (uint32_t n = 0; n < p->lookup[k].term_count && p->lookup[k].term[n].field != NULL;
+                 n++) {
                 const struct dr_subject_term *t = &p->lookup[k].term[n];
                 subject_put(s, site->wanted, t->field, json_string(t->where));
             }

@@ -92,12 +92,11 @@ static void add_absent(struct recorder *r, json_t *absent, enum dr_subject_type 
 /* The column of an archived item for a field of the map. */
 static const char *column_of(struct recorder *r, const struct subject_site *site, const char *field)
 {
-    const bool is_point = site->place->kind == DR_SUBJECT_QDRANT;
-    if (field == NULL || !is_point || strcmp(field, "id") == 0) {
-        return field != NULL ? field : is_point ? "id" : "key";
+    const struct dr_store_subject *t = site->place->traits;
+    if (field == NULL || t->fields_member == NULL || strcmp(field, t->key_field) == 0) {
+        return field != NULL ? field : t->key_field != NULL ? t->key_field : "key";
     }
-    const char *path = dr_arena_printf(r->search->arena, "payload.%s", field);
-    return subject_ok(r->search) ? path : "";
+    return dr_arena_printf(r->search->arena, "%s.%s", t->fields_member, field);
 }
 
 /* Appends {NAME} to r->text, and collects the identifier's values. */
@@ -232,9 +231,8 @@ static json_t *add_place(struct recorder *r, const struct subject_site *site, co
     if (p->table != NULL) {
         dr_json_put(&place, "table", subject_record_table(site));
     }
-    if (site->table != NULL ? site->table->key.count == 1 : p->kind == DR_SUBJECT_MONGODB) {
-        const struct dr_sql_table *t = site->table;
-        dr_json_put(&place, "key", json_string(t != NULL ? t->column[t->key.at[0]].name : "_id"));
+    if (p->traits->can_hold_people && subject_key_of(site) != NULL) {
+        dr_json_put(&place, "key", json_string(subject_key_of(site)));
     }
     if (site->table != NULL && site->action == DR_SUBJECT_DELETE && !site->is_mention) {
         dr_json_put(&place, "unique", unique_json(site));
@@ -317,11 +315,11 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         if (t != NULL) {
-            dr_json_put(&all, t->field, json_string(t->piece[0].text));
+            dr_json_put(&all, column_of(r, site, t->field), json_string(t->piece[0].text));
         }
         if (t != NULL && (is_weak ? strcmp(t->piece[0].text, own->piece[0].text) != 0
                                   : !subject_compares_key(site, &site->place->lookup[i]))) {
-            dr_json_put(&others, t->field, json_string(t->piece[0].text));
+            dr_json_put(&others, column_of(r, site, t->field), json_string(t->piece[0].text));
         }
     }
     note_identities(r, site, l);
@@ -331,8 +329,8 @@ static void add_identities(struct recorder *r, const struct subject_site *site,
         add_values(r, site->rows, own->field, own->type);
     }
     if (is_weak) {
-        subject_put(r->search, json_array_get(r->shares, site->index), own->field,
-                    json_string(own->piece[0].text));
+        subject_put(r->search, json_array_get(r->shares, site->index),
+                    column_of(r, site, own->field), json_string(own->piece[0].text));
     }
     if (is_weak || (site->action == DR_SUBJECT_DELETE && subject_compares_key(site, l))) {
         subject_put(r->search, place, "agrees", json_incref(others));

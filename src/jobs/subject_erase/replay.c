@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/url.h"
 #include "data/warning.h"
 #include "engine/job/sample.h"
 #include "engine/privacy/erasure/recall.h"
@@ -68,10 +69,9 @@ static void add_select(struct walk *w, json_t *key, struct dr_str *sql)
 
 static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
 {
-    static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
     const struct dr_sql_table *t = w->site->table;
     DR_AUTO(str) struct dr_str sql = {0};
-    w->table = (struct dr_archived_table){.engine = engines[t->dialect],
+    w->table = (struct dr_archived_table){.engine = dr_url_engine(w->site->place->url),
                                           .shape = {.schema = t->schema,
                                                     .table = t->listed_name,
                                                     .column_count = t->column_count,
@@ -101,30 +101,6 @@ static json_t *prefixes_of(const struct walk *w)
     return list;
 }
 
-/* A job that selects everything at the place. It is only planned and read. */
-static json_t *whole_job(const struct walk *w)
-{
-    const struct dr_subject_place *p = w->site->place;
-    json_t *job = NULL;
-    if (p->kind == DR_SUBJECT_MONGODB) {
-        job = json_pack("{s:s, s:s, s:[s], s:{s:{s:b}}}", "kind", "mongodb.purge", "database",
-                        p->database, "collections", p->table, "filter", "_id", "$exists", true);
-    } else if (p->kind == DR_SUBJECT_QDRANT) {
-        job =
-            json_pack("{s:s, s:s, s:{s:[{s:[s]}]}}", "kind", "qdrant.purge", "collection", p->table,
-                      "filter", "must_not", "has_id", "00000000-0000-0000-0000-000000000000");
-    } else if (p->kind == DR_SUBJECT_REDIS) {
-        job = json_pack("{s:s, s:b}", "kind", "redis.purge", "all_keys", true);
-    } else {
-        job = json_pack("{s:s, s:o*}", "kind", "s3.purge", "prefixes", prefixes_of(w));
-    }
-    dr_json_put(&job, "store", json_string(p->url));
-    dr_json_put(&job, "allow_scan", json_true());
-    dr_json_put(&job, "whole_collection", json_true());
-    dr_json_put(&job, "irreversible", json_true()); /* so that no undo is checked */
-    return job;
-}
-
 /* Keys and objects come without their values, and are a table of names. */
 static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
                                struct dr_err *err)
@@ -147,16 +123,16 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
 
 static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
 {
-    const enum dr_subject_store kind = w->site->place->kind;
-    const bool has_fields = kind == DR_SUBJECT_MONGODB || kind == DR_SUBJECT_QDRANT;
+    const struct dr_subject_place *p = w->site->place;
     struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
-    json_t *job = whole_job(w);
-    if (has_fields) {
-        subject_push(w->search, key, json_string(kind == DR_SUBJECT_MONGODB ? "_id" : "id"));
+    DR_AUTO(json) json_t *folders = p->traits->key_field == NULL ? prefixes_of(w) : NULL;
+    const struct dr_subject_scan scan = {p->database, p->table, .folders = folders};
+    if (p->traits->key_field != NULL) {
+        subject_push(w->search, key, json_string(p->traits->key_field));
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
-    const enum dr_code rc = subject_sample_job(job, has_fields, take_batch, w, err);
+    const enum dr_code rc = subject_items_scan(p->traits, p->url, &scan, take_batch, w, err);
     w->table = (struct dr_archived_table){0};
     return rc;
 }

@@ -9,6 +9,7 @@
 #include "archive/rows/cell.h"
 #include "base/array.h"
 #include "base/json_write.h"
+#include "base/url.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
 #include "sql/select/select.h"
@@ -395,10 +396,10 @@ static size_t add_condition(const struct query *q, const json_t *tuples, size_t 
     uint32_t varying = q->compared_count;
     assert(varying > 0);
     if (q->is_part) {
-        const bool is_postgres = q->table->dialect == DR_SQL_POSTGRES;
-        dr_str_addf(sql, is_postgres ? "position(" : "instr(%s, ", q->compared[0]->quoted);
+        const bool lacks_instr = q->table->dialect == DR_SQL_POSTGRES;
+        dr_str_addf(sql, lacks_instr ? "position(" : "instr(%s, ", q->compared[0]->quoted);
         add_literal(q, 0, json_array_get(tuples, 0), sql);
-        dr_str_addf(sql, is_postgres ? " IN %s) > 0" : ") > 0", q->compared[0]->quoted);
+        dr_str_addf(sql, lacks_instr ? " IN %s) > 0" : ") > 0", q->compared[0]->quoted);
         return 1;
     }
     for (; varying > 1 && is_constant(q, varying - 1); varying--) {
@@ -433,7 +434,6 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     struct subject_search *s = q->search;
     const struct dr_sql_table *t = q->table;
     const uint32_t shown = t->column_count - t->column[t->column_count - 1].is_rowid;
-    static const char *const engines[] = {"mariadb", "postgres", "sqlite"}; /* by dialect */
     DR_AUTO(str) struct dr_str sql = {0};
     struct dr_err err = {0};
     if (first >= json_array_size(tuples)) {
@@ -441,7 +441,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     }
     struct dr_sqldb *db = s->table[subject_table_index(s, t)].db;
     q->archived = (struct dr_archived_table){
-        .engine = engines[t->dialect],
+        .engine = dr_url_engine(s->table[subject_table_index(s, t)].url),
         .shown = t->name,
         .shape = {
             .schema = t->schema, .table = t->name, .column_count = shown, .column = t->column}};

@@ -46,7 +46,7 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
 {
     if (rc != DR_OK && subject_ok(s)) {
         s->rc = s->err.code = rc == DR_NOT_FOUND ? DR_INPUT : rc;
-        if (rc == DR_INPUT && site->place->kind == DR_SUBJECT_QDRANT && has_two_types(site)) {
+        if (rc == DR_INPUT && site->place->traits->has_strict_types && has_two_types(site)) {
             const struct dr_err said = s->err;
             (void)dr_fail(
                 &s->err, rc,
@@ -107,6 +107,11 @@ void subject_site_clear(struct subject_search *s, struct subject_site *site)
     (void)subject_have(s, site->seen != NULL);
 }
 
+static struct dr_set *create_set(struct subject_search *s)
+{
+    return dr_arena_memdup(s->arena, &(struct dr_set){0}, sizeof(struct dr_set));
+}
+
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p)
 {
     if (s->site_count == SITES_MAX) {
@@ -125,7 +130,7 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
                                   .reason = p->reason,
                                   .wanted = json_object(),
                                   .spellings = json_object(),
-                                  .blind_paths = json_object(),
+                                  .blind_paths = create_set(s),
                                   .claimed = json_object(),
                                   .withheld = json_object()};
     init_items(site);
@@ -241,15 +246,12 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
 
 static void warn_about(struct subject_search *s, const struct subject_site *site)
 {
-    const char *path;
-    json_t *ignored;
-    json_object_foreach(site->blind_paths, path, ignored)
-    {
-        subject_points_doubt(s, site, site->place->table,
-                             dr_arena_printf(s->arena,
-                                             "points may have values at %s, which could not be "
-                                             "searched; create a payload index on that path",
-                                             path));
+    for (size_t i = 0; i < site->blind_paths->count; i++) {
+        subject_items_doubt(s, site, site->place->table,
+                            dr_arena_printf(s->arena,
+                                            "points may have values at %s, which could not be "
+                                            "searched; create a payload index on that path",
+                                            dr_set_key(site->blind_paths, i, NULL)));
     }
     if (site->near_misses > 0) {
         dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
@@ -407,7 +409,7 @@ void subject_search_fini(struct subject_search *s)
         json_decref(site->names);
         json_decref(site->wanted);
         json_decref(site->spellings);
-        json_decref(site->blind_paths);
+        dr_set_fini(site->blind_paths);
         json_decref(site->traced);
         json_decref(site->asked);
         json_decref(site->absent);
@@ -445,10 +447,9 @@ static json_t *site_json(const struct subject_search *s, const struct subject_si
     json_t *j = json_pack(
         "{s:s, s:s?, s:s, s:s, s:s?, s:s?, s:s, s:s?, s:b, s:I}", "place", site->name, "child_of",
         site->root != site ? site->root->name : NULL, "store", p->store, "engine",
-        p->kind == DR_SUBJECT_OBJECTS ? "s3" : dr_url_engine(p->url), "database",
-        t != NULL ? t->schema : p->database, "table", t != NULL ? t->listed_name : p->table,
-        "action", dr_subject_action_name(site->action), "reason", site->reason, "searched",
-        site->is_searched, "count", (json_int_t)site->count);
+        dr_url_engine(p->url), "database", t != NULL ? t->schema : p->database, "table",
+        t != NULL ? t->listed_name : p->table, "action", dr_subject_action_name(site->action),
+        "reason", site->reason, "searched", site->is_searched, "count", (json_int_t)site->count);
     dr_json_put(&j, "shared", json_integer((json_int_t)site->shared));
     if (s->is_erasing) {
         dr_json_put(&j, "held", json_integer((json_int_t)site->held));

@@ -3,10 +3,10 @@
  * first failure: later calls do nothing. No message shows a value, since messages reach logs. */
 #pragma once
 
-#include "base/json_build.h"
-#include "base/str.h"
+#include "base/set.h"
 #include "engine/job/sample.h"
 #include "engine/privacy/subject/subject.h"
+#include "jobs/subject_erase/selection.h"
 #include "sql/table/table.h"
 
 /* How near a lookup or link brings an item to the people. subject_owners_judge sets it. */
@@ -59,8 +59,8 @@ struct subject_site {
     json_t *rows;     /* the items that were read, as far as they are needed */
     json_t *keys;     /* their keys, as a job lists them */
     json_t *items;    /* the whole items, for an export */
-    json_t *spellings;   /* Qdrant: {PATH: [SPELLING]}; see points.c */
-    json_t *blind_paths; /* Qdrant, as keys: spellings that may be in use but cannot be searched */
+    json_t *spellings;          /* see dr_subject_selection */
+    struct dr_set *blind_paths; /* spellings that may be in use but cannot be searched */
     uint64_t count, held;
     size_t looked_up;     /* the first so many rows were found by lookups, the others by links */
     uint64_t going;       /* a child: what the plans of its parents delete */
@@ -153,7 +153,7 @@ struct subject_search {
     struct dr_warnings *warnings;
     json_t *left_parents, *other_addresses; /* see traces.c; or NULL */
     struct dr_str updated;                  /* see dr_erasure_list_updated */
-    json_t *left_copies; /* rows of the certificate's "still_found"; see points.c */
+    json_t *left_copies; /* rows of the certificate's "still_found"; see items.c */
     json_t *unsearched;  /* rows of the certificate's "not_searched" */
 
     struct dr_warnings *lasting_warnings; /* those that do not depend on a pass */
@@ -217,8 +217,6 @@ json_t *subject_search_json(const struct subject_search *s);
 
 /* Appends the texts at a dotted path, through lists, JSON texts and Extended JSON. */
 void subject_extract(struct subject_search *s, const json_t *item, const char *path, json_t *texts);
-/* Replaces `text` by the usual form of the type. False if it cannot have that type. */
-bool subject_convert(enum dr_subject_type type, struct dr_str *text);
 /* If the site, which may be NULL, has a binary column at `path`, turns a value of it into the text
  * that it holds. Returns whether it holds one. */
 bool subject_decode_bytes(const struct subject_site *site, const char *path, struct dr_str *text);
@@ -260,6 +258,7 @@ json_t *subject_absent_at(const struct subject_site *site, const char *path);
 /* The field in which the items of a root have the key of an item of `people`, or NULL. */
 const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
                                   const struct subject_site *people);
+const char *subject_key_of(const struct subject_site *site); /* NULL unless it is one field */
 bool subject_compares_key(const struct subject_site *site, const struct dr_subject_lookup *l);
 /* Whether the table's rows stand for people: those of a person's site, or else of the first. */
 bool subject_is_anchor(const struct subject_search *s, const struct dr_sql_table *t);
@@ -401,20 +400,21 @@ bool subject_is_excused(const json_t *reasons, const char *schema, const char *t
 
 /* ---- items.c: the other stores ---- */
 
-/* Plans the job, which it takes, and visits all that it selects. NULL stands for invalid text. */
-DR_MUST enum dr_code subject_sample_job(json_t *job, bool with_values, dr_sample_visit *visit,
+/* Visits the items of a scan, with their values if they have fields. */
+DR_MUST enum dr_code subject_items_scan(const struct dr_store_subject *traits, const char *url,
+                                        const struct dr_subject_scan *scan, dr_sample_visit *visit,
                                         void *arg, struct dr_err *err);
+/* The fields of a decoded item and its key, as a map names them. Release it. */
+json_t *subject_item_fields(const struct dr_store_subject *traits, json_t *item);
 void subject_items_read(struct subject_search *s, struct subject_site *site);
-
-/* ---- points.c: Qdrant ---- */
-
-/* Adds the paths of the lookups that have values to site->spellings and site->blind_paths. */
-void subject_points_spell(struct subject_search *s, const struct subject_site *site);
-/* As keys: the JSON texts of the ids that are withheld under a shard key. Release it. */
-json_t *subject_points_withheld(struct subject_search *s, const struct subject_site *site);
+/* Adds to s->left_copies from the collections that reshards have not dropped. */
+void subject_items_search_copies(struct subject_search *s, const struct subject_site *site,
+                                 struct dr_queue *q);
+/* The JSON texts of the ids that are withheld under a shard key. Release it. */
+struct dr_set subject_items_withheld(const struct subject_site *site);
 /* Warns, and adds the collection to s->unsearched. */
-void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
-                          const char *collection, const char *reason);
+void subject_items_doubt(struct subject_search *s, const struct subject_site *site,
+                         const char *collection, const char *reason);
 
 /* ---- jobs.c ---- */
 

@@ -113,7 +113,7 @@ static void probe(struct probe p, const json_t *items)
     }
     place.lookup = &lookup;
     place.lookup_count = 1;
-    if (place.kind != DR_SUBJECT_REDIS && place.kind != DR_SUBJECT_OBJECTS) {
+    if (place.traits->finds_by[DR_SUBJECT_BY_FIELDS]) {
         subject_site_stand_in(p.search, p.source, &place, items, take_item, &p);
     }
     for (size_t i = 0; i < json_array_size(items); i++) {
@@ -136,7 +136,7 @@ static void probe(struct probe p, const json_t *items)
 
 static bool is_unique(const struct subject_site *source, const char *const *path, uint32_t count)
 {
-    const char *key = source->place->kind == DR_SUBJECT_MONGODB ? "_id" : "id";
+    const char *key = subject_key_of(source) != NULL ? subject_key_of(source) : "id";
     for (uint32_t i = 0; source->table == NULL && i < count; i++) {
         if (strcmp(path[i], key) == 0) {
             return true;

@@ -103,9 +103,9 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
         subject_check(s, site, dr_plan_to_json(child.plan, false, &summary, &s->err))) {
         take_summary(p, site, child.plan, summary);
         estimated = dr_plan_estimated(child.plan);
-        /* The plans of Redis only estimate, but the search has read those keys. */
+        /* Where plans only estimate, the search has read the keys. */
         if (json_is_false(json_object_get(summary, "estimate_known")) &&
-            site->place->kind != DR_SUBJECT_REDIS && !dr_job_is_nothing_due(&child)) {
+            !site->place->traits->only_estimates && !dr_job_is_nothing_due(&child)) {
             p->erasure->uncounted = site;
             estimated += estimated == 0; /* so that the job keeps its place in the order */
         }
@@ -528,7 +528,7 @@ static void check_live(struct preparer *p, const struct dr_subject_place *place)
     s->rc = place->action == DR_SUBJECT_KEEP ? DR_OK : dr_retired_check(&r, &s->err);
     for (size_t i = 0; r.by != 0 && i < s->site_count; i++) {
         const struct dr_subject_place *other = s->site[i]->place;
-        if (other->kind == place->kind &&
+        if (other->traits == place->traits &&
             (dr_is_same_text(other->table, r.live) || dr_is_same_text(other->table, r.other))) {
             s->rc = DR_OK;
             e->retired = e->retired != NULL ? e->retired : json_object();
@@ -560,8 +560,8 @@ static void prepare(struct preparer *p, bool has_holds)
     for (size_t i = 0; subject_ok(s) && has_queue && i < s->site_count; i++) {
         check_live(p, s->site[i]->place);
     }
-    if (subject_ok(s) && has_queue) {
-        subject_points_search_copies(s, p->context->queue);
+    for (size_t i = 0; subject_ok(s) && has_queue && i < s->site_count; i++) {
+        subject_items_search_copies(s, s->site[i], p->context->queue);
     }
     if (subject_ok(s)) {
         doubt_forgotten(p);

@@ -317,7 +317,7 @@ static void add_references(struct subject_search *s, const struct subject_site *
 void subject_tables_describe(struct subject_search *s)
 {
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
-        if (s->site[i]->place->kind == DR_SUBJECT_SQL) {
+        if (s->site[i]->place->traits->is_sql) {
             describe_place(s, s->site[i]);
         }
     }

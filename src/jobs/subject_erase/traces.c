@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/unicode.h"
+#include "base/words.h"
 #include "data/warning.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/search_private.h"
@@ -393,8 +394,7 @@ static void add_addresses(struct subject_search *s, const struct subject_site *s
 
 static void add_addresses_of(struct subject_search *s, const struct subject_site *people)
 {
-    const struct dr_sql_table *t = people->table;
-    const char *key = t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : "";
+    const char *key = dr_or_empty(subject_key_of(people));
     json_t *keys = people->absent != NULL ? json_copy(people->absent) : json_object();
     for (size_t i = 0; i < json_array_size(people->rows); i++) {
         subject_combine(s, json_array_get(people->rows, i), &key, 1, keys);

@@ -310,7 +310,6 @@ static bool has_dot_segment(const char *path)
 static bool fill_term(struct maker *m, uint32_t term, size_t n)
 {
     const struct dr_subject_term *t = &m->lookup->term[term];
-    const bool is_object = m->site->place->kind == DR_SUBJECT_OBJECTS;
     const struct dr_sql_column *c =
         m->site->table != NULL ? dr_sql_table_column(m->site->table, t->field) : NULL;
     const bool needs_text = t->type <= DR_SUBJECT_INTEGER && m->site->given == NULL &&
@@ -340,7 +339,7 @@ static bool fill_term(struct maker *m, uint32_t term, size_t n)
         check_separators(m, t, i);
         add_piece(m, dr_str_text(&m->value), true);
     }
-    if (is_object && has_dot_segment(dr_str_text(&m->text))) {
+    if (m->site->place->traits->has_path_keys && has_dot_segment(dr_str_text(&m->text))) {
         subject_fail(m->search, DR_REFUSED, "%s: a value makes \".\" or \"..\" a part of the path",
                      t->where);
     }
@@ -615,7 +614,8 @@ static bool match_from(struct subject_search *s, const struct subject_site *site
     const size_t len = id->len;
     DR_AUTO(json) json_t *texts = json_array();
     bool is_equal = false;
-    subject_extract(s, item, l->term[term].field, texts);
+    const char *field = l->term[term].field;
+    subject_extract(s, item, field != NULL ? field : subject_key_of(site), texts);
     for (size_t i = 0; i < json_array_size(texts); i++) {
         add_to_id(&l->term[term], json_string_value(json_array_get(texts, i)), id);
         is_equal = match_from(s, site, lookup, term + 1, item, id, people) || is_equal;

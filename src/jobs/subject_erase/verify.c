@@ -22,6 +22,7 @@
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
 #include "sql/table/outline.h"
+#include "store/description.h"
 
 enum { NARROWED_VALUES_MAX = 20 };
 
@@ -69,19 +70,17 @@ static void count_item(struct verifier *v, json_t *probe, const json_t *item, co
     }
 }
 
-/* Sets v->text to the longest run of ASCII letters and digits before any @. Every spelling of the
- * value contains it, and it needs no quoting. */
-static const char *fragment_of(struct verifier *v, const char *value)
+const char *dr_subject_fragment(const char *value, struct dr_str *out)
 {
-    dr_str_clear(&v->text);
+    dr_str_clear(out);
     for (size_t len = 0; *value != '\0' && *value != '@'; value += len + (len == 0)) {
         len = strspn(value, "abcdefghijklmnopqrstuvwxyz0123456789");
-        if (len > v->text.len) {
-            dr_str_clear(&v->text);
-            dr_str_addn(&v->text, value, len);
+        if (len > out->len) {
+            dr_str_clear(out);
+            dr_str_addn(out, value, len);
         }
     }
-    return dr_str_text(&v->text);
+    return dr_str_text(out);
 }
 
 /* ---- SQL ---- */
@@ -143,7 +142,7 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
             dr_str_addf(sql, " = %" PRId64, number);
         } else {
             add_column(" OR ", column, lower, sql);
-            dr_str_addf(sql, " LIKE '%%%s%%'", fragment_of(v, value));
+            dr_str_addf(sql, " LIKE '%%%s%%'", dr_subject_fragment(value, &v->text));
         }
     }
 }
@@ -289,37 +288,7 @@ static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
     return dr_sqldb_query(v->db, sql.data, NULL, 0, take_row, v, err);
 }
 
-/* ---- MongoDB ---- */
-
-static json_t *candidates_json(struct verifier *v, const json_t *probe)
-{
-    const bool is_id =
-        json_is_true(of_kind(v, probe, "is_id")) && !dr_json_get_flag(probe, "is_free");
-    json_t *list = json_array(), *set = of_kind(v, probe, "set"), *given;
-    const char *value;
-    json_object_foreach(set, value, given)
-    {
-        int64_t number = 0;
-        const bool is_number = dr_parse_i64(value, &number);
-        dr_str_clear(&v->text);
-        dr_str_add(&v->text, value);
-        if (json_object_size(set) > NARROWED_VALUES_MAX || value[0] == '\\') {
-            json_decref(list);
-            return json_pack("{s:b}", "$exists", true);
-        }
-        if (is_number) {
-            dr_json_push(&list, json_integer(number));
-        } else if (subject_convert(DR_SUBJECT_OBJECT_ID, &v->text)) {
-            dr_json_push(&list, json_pack("{s:s}", "$oid", v->text.data));
-        } else if (subject_convert(DR_SUBJECT_UUID, &v->text)) {
-            dr_json_push(&list, json_pack("{s:s}", "$uuid", v->text.data));
-        }
-        dr_json_push(&list, is_id ? json_incref(given)
-                                  : json_pack("{s:{s:s, s:s}}", "$regularExpression", "pattern",
-                                              fragment_of(v, value), "options", "i"));
-    }
-    return json_pack("{s:o}", "$in", list);
-}
+/* ---- the other stores ---- */
 
 static enum dr_code take_documents(void *arg, const struct dr_batch *batch, struct dr_rows *rows,
                                    struct dr_err *err)
@@ -328,7 +297,8 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
     const struct dr_archived_row *row = NULL;
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
-        DR_AUTO(json) json_t *document = dr_cell_row_json(row);
+        DR_AUTO(json) json_t *item = dr_cell_row_json(row);
+        DR_AUTO(json) json_t *document = subject_item_fields(v->traits, item);
         if (document == NULL || json_object_get(document, "$json") != NULL) {
             rc = dr_fail(err, DR_UNSUPPORTED, "a document is too large");
         }
@@ -353,22 +323,21 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
 /* Walks through what a job would select, as items.c does. The job never runs. */
 static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 {
-    json_t *any = json_array();
-    for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
-        const json_t *probe = json_array_get(v->current->probes, i);
-        const char *path =
-            dr_json_get_string(probe, "column"); /* a filter cannot name every field */
-        dr_json_push(&any, path[0] == '\0' || strchr(path, '$') != NULL
-                               ? json_pack("{s:{s:b}}", "_id", "$exists", true)
-                               : json_pack("{s:o}", path, candidates_json(v, probe)));
+    const struct target *t = v->current;
+    const size_t count = json_array_size(t->probes);
+    DR_AUTO(free) struct dr_subject_probe *hint = dr_calloc(count, sizeof *hint);
+    for (size_t i = 0; i < count; i++) {
+        const json_t *probe = json_array_get(t->probes, i);
+        json_t *set = of_kind(v, probe, "set");
+        hint[i].path = dr_json_get_string(probe, "column");
+        hint[i].values = json_object_size(set) > NARROWED_VALUES_MAX ? NULL : set;
+        hint[i].is_id =
+            json_is_true(of_kind(v, probe, "is_id")) && !dr_json_get_flag(probe, "is_free");
     }
-    json_t *job = json_pack("{s:s, s:s, s:s, s:[s], s:{s:o}, s:b, s:b, s:b, s:b}", "kind",
-                            "mongodb.purge", "store", dr_json_get_string(v->command, "store"),
-                            "database", dr_json_get_string(v->current->table, "database"),
-                            "collections", dr_json_get_string(v->current->table, "name"), "filter",
-                            "$or", any, "exact_types", true, "allow_scan", true, "whole_collection",
-                            true, "irreversible", true);
-    return subject_sample_job(job, true, take_documents, v, err);
+    const struct dr_subject_scan scan = {dr_json_get_string(t->table, "database"),
+                                         dr_json_get_string(t->table, "name"), NULL, count, hint};
+    return subject_items_scan(v->traits, dr_json_get_string(v->command, "store"), &scan,
+                              take_documents, v, err);
 }
 
 /* ---- tables ---- */
@@ -594,7 +563,14 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
 
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
-    struct verifier v = {.command = command,
+    const struct dr_store_description *store =
+        dr_store_describe(dr_json_get_text(command, "store"));
+    *out = NULL;
+    if (store == NULL || store->subject == NULL) {
+        return dr_fail(err, DR_UNSUPPORTED, "this version cannot search that store for people");
+    }
+    struct verifier v = {.traits = store->subject,
+                         .command = command,
                          .kinds = json_object_get(command, "kinds"),
                          .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",

@@ -37,12 +37,6 @@ static const char *name_of(struct subject_search *s, const char *place, const ch
     return subject_have(s, name != NULL) ? name : "";
 }
 
-static const char *key_of(const struct subject_site *site)
-{
-    const struct dr_sql_table *t = site->table;
-    return t == NULL ? "_id" : t->key.count == 1 ? t->column[t->key.at[0]].name : NULL;
-}
-
 /* Rows may still carry a requested id after the person's own row is gone. */
 static void add_requested_keys(struct subject_search *s, const struct subject_site *site,
                                json_t *texts)
@@ -50,8 +44,9 @@ static void add_requested_keys(struct subject_search *s, const struct subject_si
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
         const struct dr_subject_term *t = &l->term[0];
-        if (l->source == NULL && t->field != NULL && strcasecmp(t->field, key_of(site)) == 0 &&
-            t->piece_count == 1 && t->piece[0].is_reference) {
+        if (l->source == NULL && t->field != NULL &&
+            strcasecmp(t->field, subject_key_of(site)) == 0 && t->piece_count == 1 &&
+            t->piece[0].is_reference) {
             subject_extract(s, s->people, t->piece[0].text, texts);
         }
     }
@@ -67,8 +62,8 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     bool is_address = false;
     subject_extract(s, site != NULL ? site->rows : s->people, path, texts);
     subject_extract(s, json_object_get(s->usable, name), "", texts);
-    if (site != NULL && site->is_person && site->place != NULL && key_of(site) != NULL &&
-        strcasecmp(key_of(site), path) == 0) {
+    if (site != NULL && site->is_person && site->place != NULL && subject_key_of(site) != NULL &&
+        strcasecmp(subject_key_of(site), path) == 0) {
         add_requested_keys(s, site, texts);
     }
     for (size_t i = 0; i < json_array_size(texts); i++) {
@@ -120,9 +115,10 @@ static void add_kinds(struct planner *p)
                 (void)add_kind(p, site, site->table->column[k].name);
             }
         }
-        json_t *ids = site->is_person && site->action == DR_SUBJECT_DELETE && key_of(site) != NULL
-                          ? add_kind(p, site, key_of(site))
-                          : NULL;
+        json_t *ids =
+            site->is_person && site->action == DR_SUBJECT_DELETE && subject_key_of(site) != NULL
+                ? add_kind(p, site, subject_key_of(site))
+                : NULL;
         if (ids != NULL) {
             subject_put(s, ids, "of",
                         json_string(site->table ? site->table->listed_name : site->place->table));
@@ -228,12 +224,13 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
              table);
     add_kept(p, t, site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
-    if (site->is_person && key_of(site) != NULL) {
-        subject_put(s, table, "key", json_string(key_of(site)));
-        subject_put(s, table, "ids", json_string(name_of(s, site->name, key_of(site))));
+    if (site->is_person && subject_key_of(site) != NULL) {
+        subject_put(s, table, "key", json_string(subject_key_of(site)));
+        subject_put(s, table, "ids", json_string(name_of(s, site->name, subject_key_of(site))));
     }
     for (uint32_t i = 0; site->root == site && i < place->lookup_count; i++) {
-        for (uint32_t k = 0; k < place->lookup[i].term_count; k++) {
+        for (uint32_t k = 0;
+             place->lookup[i].by == DR_SUBJECT_BY_FIELDS && k < place->lookup[i].term_count; k++) {
             add_term(p, site, &place->lookup[i], &place->lookup[i].term[k], table);
         }
     }
@@ -272,12 +269,12 @@ json_t *subject_verify_commands(struct subject_search *s)
     add_kinds(&p);
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct dr_subject_place *place = s->site[i]->place;
-        if (place->kind == DR_SUBJECT_SQL || place->kind == DR_SUBJECT_MONGODB) {
+        if (place->traits->has_outline) {
             store = member(s, stores, place->url);
             subject_put(s, store, SUBJECT_RUNNER, json_string("verify"));
             subject_put(s, store, "store", json_string(place->url));
             subject_put(s, store, "name", json_string(place->store));
-            subject_put(s, store, "is_sql", json_boolean(place->kind == DR_SUBJECT_SQL));
+            subject_put(s, store, "is_sql", json_boolean(place->traits->is_sql));
             (void)json_object_update(member(s, store, "not_personal"),
                                      json_object_get(s->map->not_personal, place->store));
             add_site(&p, s->site[i], member(s, store, "databases"));

@@ -23,7 +23,8 @@ struct verifier {
     const json_t *command;
     json_t *kinds; /* each gets "set", whose keys are its folded values, and one "rare" id if any */
     json_t *result;
-    struct dr_sqldb *db;   /* NULL: MongoDB */
+    const struct dr_store_subject *traits;
+    struct dr_sqldb *db;   /* NULL without SQL */
     const json_t *tables;  /* of the database that is being searched */
     const json_t *mapped;  /* what the command says about them */
     json_t *content_types; /* Django's: {"APP_MODEL" or "MODEL": ID} */

@@ -8,6 +8,7 @@
 #include "base/words.h"
 #include "data/mongosh.h"
 
+extern const struct dr_store_subject dr_mongodb_subject;
 extern const struct rows_decoder rows_mongodb_decoder;
 extern const struct dr_store_holds dr_mongodb_holds;
 
@@ -39,6 +40,7 @@ const struct dr_store_description dr_mongodb_description = {
     .url = {"mongodb mongodb+srv", ":27017", .allows_user_alone = true, .needs_slash = true},
     .nouns = {"collection", "COLLECTION", "documents"},
     .holds = &dr_mongodb_holds,
+    .subject = &dr_mongodb_subject,
     .rank = 4,
     .url_marks = parameters_txt,
     .example_url = "mongodb://host.invalid/db",

@@ -5,6 +5,7 @@
 #include "adapters/objects/objects.h"
 #include "store/legal_hold.h"
 
+extern const struct dr_store_subject dr_s3_subject;
 extern const struct dr_store_purge dr_s3_purge;
 extern const struct rows_decoder rows_objects_decoder;
 
@@ -20,6 +21,7 @@ const struct dr_store_description dr_s3_description = {
     .title = "S3",
     .exemptions = exemptions,
     .holds = &(const struct dr_store_holds){"keys prefixes", .has_stable_identity = true},
+    .subject = &dr_s3_subject,
     .purge = &dr_s3_purge,
     .url = {"s3", .host_is_database = true},
     .nouns = {"bucket", "BUCKET", "objects"},

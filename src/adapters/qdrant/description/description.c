@@ -7,6 +7,7 @@
 #include "adapters/qdrant/qdrant_store.h"
 #include "store/legal_hold.h"
 
+extern const struct dr_store_subject dr_qdrant_subject;
 extern const struct dr_store_purge dr_qdrant_purge;
 extern const struct rows_decoder rows_qdrant_decoder;
 
@@ -30,6 +31,7 @@ const struct dr_store_description dr_qdrant_description = {
     .url = {"http https", ":6333", .password_variable = "QDRANT_API_KEY"},
     .nouns = {"collection", "COLLECTION", "points"},
     .holds = &(const struct dr_store_holds){"table filter", .has_stable_identity = true},
+    .subject = &dr_qdrant_subject,
     .purge = &dr_qdrant_purge,
     .rank = 2,
     .url_marks = parameters_txt,

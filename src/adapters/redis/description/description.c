@@ -6,6 +6,7 @@
 
 #include "adapters/redis/redis_store.h"
 
+extern const struct dr_store_subject dr_redis_subject;
 extern const struct dr_store_holds dr_redis_holds;
 extern const struct rows_decoder rows_redis_decoder;
 
@@ -21,6 +22,7 @@ const struct dr_store_description dr_redis_description = {
     .url = {"redis rediss valkey valkeys", ":6379", .has_raw_password = true},
     .nouns = {"keyspace", "KEYSPACE", "keys"},
     .holds = &dr_redis_holds,
+    .subject = &dr_redis_subject,
     .rank = 3,
     .url_marks = parameters_txt,
     .example_url = "redis://host.invalid",

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/words.h"
 #include "base/yaml.h"
+#include "engine/privacy/subject/store.h"
 #include "sql/text/traits.h"
 
 extern const struct dr_store_holds dr_mysql_holds;
@@ -30,6 +31,7 @@ const struct dr_store_description dr_mysql_description = {
             .allows_user_alone = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &dr_mysql_holds,
+    .subject = &dr_subject_sql,
     .rank = 5,
     .url_marks = parameters_txt,
     .identity = {.is_server_wide = true, .ends_at_restart = lacks_galera_uuid},
@@ -72,6 +74,7 @@ const struct dr_store_description dr_postgres_description = {
             .allows_user_alone = true, .defaults_to_user = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &dr_postgres_holds,
+    .subject = &dr_subject_sql,
     .rank = 6,
     .url_marks = parameters_txt,
     .example_url = "postgres://host.invalid/db",

@@ -3,6 +3,7 @@
 #include "store/description.h"
 
 #include "adapters/sqlite/sqlite_store.h"
+#include "engine/privacy/subject/store.h"
 #include "sql/legal/legal.h"
 #include "sql/text/traits.h"
 
@@ -12,6 +13,7 @@ const struct dr_store_description dr_sqlite_description = {
     .url = {"sqlite", .is_file = true},
     .nouns = {"table", "TABLE", "rows"},
     .holds = &(const struct dr_store_holds){DR_SQL_LEGAL_KEYS, .has_stable_identity = true},
+    .subject = &dr_subject_sql,
 #ifdef DROVER_STORE_SQLITE
     .ops = dr_store_sqlite_ops,
 #endif

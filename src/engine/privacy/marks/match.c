@@ -8,6 +8,8 @@
 #include "base/words.h"
 #include "engine/privacy/marks/marks.h"
 #include "engine/privacy/subject/guess.h"
+#include "engine/privacy/subject/store.h"
+#include "store/description.h"
 
 enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
@@ -23,8 +25,7 @@ bool erasure_place_has_table(const json_t *place, const struct dr_archived_table
     const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
     const size_t bytes = strlen(schema);
     if (name == NULL) {
-        return table->kind != DR_ARCHIVED_SQL_ROW && table->kind != DR_ARCHIVED_DOCUMENT &&
-               table->kind != DR_ARCHIVED_POINT;
+        return table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT;
     }
     const char *former = dr_json_get_text(place, "archived_as");
     return strcmp(name, table->shape.table) == 0 ||
@@ -164,7 +165,7 @@ static json_t *parse_column(struct erasure_item *item, const char *name)
     return value;
 }
 
-/* Of a JSON column, or of a point's "id" or "payload". */
+/* The path begins with a JSON column. */
 static bool take_from_json(struct erasure_item *item, const char *path, erasure_take take,
                            void *arg)
 {
@@ -214,6 +215,18 @@ static bool take_cell(struct erasure_item *item, uint32_t column, erasure_take t
     return take(arg, dr_str_text(text), bytes);
 }
 
+/* A field may have the same name as the item's key. */
+static bool take_namesake(struct erasure_item *item, const char *path, erasure_take take, void *arg)
+{
+    const struct dr_archived_table *table = item->row->table;
+    const struct dr_store_description *store =
+        table->kind == DR_ARCHIVED_SQL_ROW ? NULL : dr_store_describe_name(table->engine);
+    const struct dr_store_subject *t = store != NULL ? store->subject : NULL;
+    const bool is_key = t != NULL && t->fields_member != NULL && strcmp(path, t->key_field) == 0;
+    DR_AUTO(json) json_t *fields = is_key ? parse_column(item, t->fields_member) : NULL;
+    return fields != NULL && take_path(fields, path, take, arg);
+}
+
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg)
 {
     const struct dr_archived_table *table = item->row->table;
@@ -223,16 +236,13 @@ bool erasure_item_values(struct erasure_item *item, const char *path, erasure_ta
         item->document = item->document != NULL ? item->document : parse_column(item, "document");
         return take_path(item->document, path, take, arg);
     }
-    if (table->kind == DR_ARCHIVED_POINT) {
-        return take_from_json(item, path, take, arg) ||
-               (strcmp(path, "id") == 0 && take_from_json(item, "payload.id", take, arg));
-    }
     const bool is_column =
         erasure_item_column(item, path, &column) != NULL ||
         (*split_path(path, name) == '\0' && erasure_item_column(item, name, &column) != NULL);
-    return is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
-               ? take_cell(item, column, take, arg)
-               : take_from_json(item, path, take, arg);
+    return (is_column && table->shape.column[column].logical != DR_LOGICAL_JSON
+                ? take_cell(item, column, take, arg)
+                : take_from_json(item, path, take, arg)) ||
+           take_namesake(item, path, take, arg);
 }
 
 /* ---- templates ---- */

@@ -16,10 +16,11 @@
 #include "engine/request/paths.h"
 #include "engine/schema/schema.h"
 #include "obs/log.h"
+#include "store/description.h"
 #include "store/mask.h"
 
 enum { BLOCK_BYTES = 16 * 1024, URL_BYTES = 512, NAME_BYTES_MAX = 240, REASON_BYTES_MAX = 1000 };
-enum { FAIL_ON_MAX = 64 };
+enum { FAIL_ON_MAX = 64, PRECEDENCE_MAX = 9 };
 
 static char default_path[PATH_MAX], default_folder[PATH_MAX];
 
@@ -54,32 +55,39 @@ static bool is_name(const char *text)
 
 /* ---- stores ---- */
 
-static bool read_kind(const char *url, enum dr_subject_store *out)
+const struct dr_store_subject dr_subject_sql = {.finds_by[DR_SUBJECT_BY_FIELDS] = true,
+                                                .is_sql = true,
+                                                .can_mask = true,
+                                                .can_ignore_case = true,
+                                                .can_hold_people = true,
+                                                .has_outline = true};
+
+const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability)
 {
-    static const struct {
-        const char *engine;
-        enum dr_subject_store kind;
-    } kinds[] = {{"sqlite", DR_SUBJECT_SQL},   {"mysql", DR_SUBJECT_SQL},
-                 {"postgres", DR_SUBJECT_SQL}, {"mongodb", DR_SUBJECT_MONGODB},
-                 {"redis", DR_SUBJECT_REDIS},  {"qdrant", DR_SUBJECT_QDRANT},
-                 {"s3", DR_SUBJECT_OBJECTS}};
-    const char *engine = dr_starts_with(url, "s3://") ? "s3" : dr_url_engine(url);
-    for (size_t i = 0; engine != NULL && i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (strcmp(engine, kinds[i].engine) == 0) {
-            *out = kinds[i].kind;
-            return true;
+    DR_AUTO(str) struct dr_str list = {0};
+    const char *last = sql, *joint = ability == MAP_ANY ? " or " : " and ";
+    for (unsigned precedence = PRECEDENCE_MAX + 1; precedence-- > 0;) {
+        for (const struct dr_store_description *const *d = dr_store_descriptions(); *d; d++) {
+            const struct dr_store_subject *t = (*d)->subject;
+            if (t != NULL && !t->is_sql && t->precedence == precedence &&
+                (bool[]){true, t->can_mask, t->can_ignore_case, t->key_field == NULL}[ability]) {
+                dr_str_addf(&list, "%s%s", list.len > 0 ? ", " : "", last);
+                last = dr_arena_printf(r->map->arena, ability == MAP_MASKS ? "%s %ss" : "%s",
+                                       (*d)->title, (*d)->nouns.collection);
+            }
         }
     }
-    return false;
+    return dr_arena_printf(r->map->arena, "%s%s%s", dr_str_text(&list), list.len > 0 ? joint : "",
+                           last);
 }
 
-/* An SQLite file is named from the map's folder. */
+/* A store's file is named from the map's folder. */
 static const char *copy_url(struct map_reader *r, const char *url)
 {
     const char *name = dr_yaml_name(r->document);
     const char *slash = strrchr(name, '/');
     return slash != NULL && dr_url_is_relative(url)
-               ? dr_arena_printf(r->map->arena, "sqlite:%.*s/%s", (int)(slash - name), name,
+               ? dr_arena_printf(r->map->arena, DR_URL_FILE "%.*s/%s", (int)(slash - name), name,
                                  dr_url_file(url))
                : dr_arena_strdup(r->map->arena, url);
 }
@@ -101,14 +109,16 @@ static enum dr_code read_store(struct map_reader *r, const json_t *node, const c
     p->store = own != NULL || record != NULL
                    ? given
                    : dr_arena_strdup(r->map->arena, dr_url_redact(url, shown, sizeof shown));
-    return read_kind(p->url, &p->kind)
-               ? DR_OK
-               : dr_yaml_fail(r->document, node, "store", r->err,
-                              "expected the name or URL of an SQL database, MongoDB, Redis, S3 or "
-                              "Qdrant");
+    const struct dr_store_description *store = dr_store_describe(p->url);
+    p->traits = store != NULL ? store->subject : NULL;
+    if (p->traits == NULL) {
+        (void)dr_yaml_fail(r->document, node, "store", r->err, "expected the name or URL of %s",
+                           map_list_stores(r, "an SQL database", MAP_ANY));
+    }
+    return p->traits != NULL ? DR_OK : DR_INPUT;
 }
 
-/* The database in a MongoDB URL, or NULL. */
+/* The database in a URL's path, or NULL. */
 static const char *database_of(struct map_reader *r, const char *url)
 {
     struct dr_url_part path = dr_url_split(url, true).path;
@@ -131,8 +141,9 @@ static enum dr_code read_action(struct map_reader *r, const char *action,
     const char *mistake = NULL;
     if (strcmp(action, dr_subject_action_name(p->action)) != 0) {
         mistake = "the action must be delete, mask or keep";
-    } else if (is_masked && p->kind != DR_SUBJECT_SQL && p->kind != DR_SUBJECT_MONGODB) {
-        mistake = "only SQL tables and MongoDB collections can be masked";
+    } else if (is_masked && !p->traits->can_mask) {
+        mistake = dr_arena_printf(r->map->arena, "only %s can be masked",
+                                  map_list_stores(r, "SQL tables", MAP_MASKS));
     } else if (is_masked != (p->mask != NULL)) {
         mistake = "the action mask and the key \"mask\" are needed together";
     } else if (p->reason != NULL ? p->reason[strspn(p->reason, " \t\n")] == '\0'
@@ -146,17 +157,17 @@ static enum dr_code read_action(struct map_reader *r, const char *action,
 
 static enum dr_code check_table(struct map_reader *r, struct dr_subject_place *p)
 {
-    if (p->kind == DR_SUBJECT_REDIS || p->kind == DR_SUBJECT_OBJECTS) {
+    if (!p->traits->is_sql && p->traits->key_field == NULL) {
         return p->table == NULL && p->database == NULL
                    ? DR_OK
-                   : dr_fail(r->err, DR_INPUT, "%s: Redis and S3 have no table or database here",
-                             p->where);
+                   : dr_fail(r->err, DR_INPUT, "%s: %s have no table or database here", p->where,
+                             map_list_stores(r, "", MAP_HAS_ONLY_NAMES));
     }
     p->table = p->table != NULL ? p->table : p->name;
-    if (p->kind == DR_SUBJECT_MONGODB && p->database == NULL) {
+    if (p->traits->needs_database && p->database == NULL) {
         p->database = database_of(r, p->url);
     }
-    return p->kind != DR_SUBJECT_MONGODB || p->database != NULL
+    return !p->traits->needs_database || p->database != NULL
                ? DR_OK
                : dr_fail(r->err, DR_INPUT, "%s: name its \"database\"", p->where);
 }
@@ -238,7 +249,7 @@ static enum dr_code check_sql_keys(struct map_reader *r, const json_t *node,
                                    const struct dr_subject_place *p)
 {
     static const char *const keys[] = {"children", "owners", "mentions", "relations"};
-    for (size_t i = 0; p->kind != DR_SUBJECT_SQL && i < sizeof keys / sizeof keys[0]; i++) {
+    for (size_t i = 0; !p->traits->is_sql && i < sizeof keys / sizeof keys[0]; i++) {
         if (json_object_get(node, keys[i]) != NULL) {
             return dr_yaml_fail(r->document, node, keys[i], r->err, "only SQL tables have %s",
                                 keys[i]);
@@ -257,7 +268,7 @@ static enum dr_code add_places(struct map_reader *r, const json_t *places,
 static void inherit(const struct dr_subject_place *parent, bool has_lookup,
                     struct dr_subject_place *p)
 {
-    p->kind = parent->kind;
+    p->traits = parent->traits;
     p->store = parent->store;
     p->url = parent->url;
     p->database = p->database != NULL ? p->database : parent->database;

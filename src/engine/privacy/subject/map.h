@@ -13,13 +13,6 @@ enum {
     DR_SUBJECT_PIECES_MAX = 16, /* texts and references in one template */
 };
 
-enum dr_subject_store {
-    DR_SUBJECT_SQL,
-    DR_SUBJECT_MONGODB,
-    DR_SUBJECT_REDIS,
-    DR_SUBJECT_OBJECTS,
-    DR_SUBJECT_QDRANT
-};
 enum dr_subject_action { DR_SUBJECT_DELETE, DR_SUBJECT_MASK, DR_SUBJECT_KEEP };
 const char *dr_subject_action_name(enum dr_subject_action action); /* "delete" */
 
@@ -55,7 +48,7 @@ struct dr_subject_term {
 
 enum dr_subject_by {
     DR_SUBJECT_BY_FIELDS,
-    DR_SUBJECT_BY_KEY, /* of Redis, of an object or of a point */
+    DR_SUBJECT_BY_KEY,
     DR_SUBJECT_BY_PATTERN,
     DR_SUBJECT_BY_PREFIX
 };
@@ -70,13 +63,13 @@ struct dr_subject_lookup {
 
 struct dr_subject_place {
     const char *name;
-    const char *where; /* "FILE:LINE: KEY", for messages */
-    uint32_t index;    /* in the map */
-    enum dr_subject_store kind;
-    const char *store;    /* for people: its name, or its URL without a password */
+    const char *where;                     /* "FILE:LINE: KEY", for messages */
+    uint32_t index;                        /* in the map */
+    const struct dr_store_subject *traits; /* of its store (store.h) */
+    const char *store;                     /* for people: its name, or its URL without a password */
     const char *url;      /* for a job's "store"; a named store's record (base/named.h) */
     const char *database; /* or schema; NULL: the store's default */
-    const char *table;    /* or collection; NULL in Redis and S3 */
+    const char *table;    /* or collection; NULL where items have only names */
     /* A table under "children": its rows are found by foreign keys, starting at this place. */
     const struct dr_subject_place *root;
     uint32_t lookup_count; /* an item is found if any of them finds it; 0 with a root */

@@ -178,9 +178,9 @@ static enum dr_code read_long_form(const struct lookup_reader *l, const json_t *
     while (t->type < DR_SUBJECT_HEX && strcmp(types[t->type], type) != 0) {
         t->type++;
     }
-    if (t->ignores_case && l->place->kind != DR_SUBJECT_SQL &&
-        l->place->kind != DR_SUBJECT_MONGODB) {
-        return refuse(l, t, "\"ignore_case\" works in SQL and MongoDB");
+    if (t->ignores_case && !l->place->traits->can_ignore_case) {
+        return dr_fail(l->reader->err, DR_INPUT, "%s: \"ignore_case\" works in %s", t->where,
+                       map_list_stores(l->reader, "SQL", MAP_IGNORES_CASE));
     }
     return strcmp(types[t->type], type) == 0
                ? DR_OK
@@ -197,7 +197,7 @@ static enum dr_code add_term(struct lookup_reader *l, const json_t *node, const 
     if (l->lookup->term_count == DR_SUBJECT_TERMS_MAX) {
         mistake = "at most 8 fields can be compared at once";
     } else if (key[0] == '\0' ||
-               (l->place->kind != DR_SUBJECT_SQL && (key[0] == '$' || strstr(key, ".$") != NULL))) {
+               (!l->place->traits->is_sql && (key[0] == '$' || strstr(key, ".$") != NULL))) {
         mistake = "expected the name of a field";
     }
     for (uint32_t i = 0; is_field && i < l->lookup->term_count; i++) {
@@ -223,7 +223,7 @@ static enum dr_code read_term(struct lookup_reader *l, const json_t *node, const
         assert(text != NULL);
     }
     const bool is_bare = strpbrk(text, "{}") == NULL;
-    DR_TRY(is_bare && (t->field != NULL || l->place->kind == DR_SUBJECT_QDRANT)
+    DR_TRY(is_bare && (t->field != NULL || l->place->traits->key_field != NULL)
                ? add_reference(l, t, text)
                : read_template(l, t, text));
     if (t->piece_count == 0 || (t->piece_count == 1 && !t->piece[0].is_reference)) {
@@ -328,23 +328,22 @@ static enum dr_code read_list(struct lookup_reader *l, const json_t *node, const
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p)
 {
     static const char *const keys[] = {"find", "keys", "patterns", "prefixes"}; /* by `by` */
-    static const char *const usable[] = {
-        [DR_SUBJECT_SQL] = "\"find\"",
-        [DR_SUBJECT_MONGODB] = "\"find\"",
-        [DR_SUBJECT_REDIS] = "\"keys\" or \"patterns\"",
-        [DR_SUBJECT_OBJECTS] = "\"keys\" or \"prefixes\"",
-        [DR_SUBJECT_QDRANT] = "\"find\" or \"keys\"",
-    };
+    DR_AUTO(str) struct dr_str usable = {0};
+    for (enum dr_subject_by by = 0; by <= DR_SUBJECT_BY_PREFIX; by++) {
+        if (p->traits->finds_by[by]) {
+            dr_str_addf(&usable, "%s\"%s\"", usable.len > 0 ? " or " : "", keys[by]);
+        }
+    }
     struct lookup_reader l = {.reader = r, .place = p};
     for (enum dr_subject_by by = 0; by <= DR_SUBJECT_BY_PREFIX; by++) {
-        DR_TRY(json_object_get(node, keys[by]) == NULL || strstr(usable[p->kind], keys[by]) != NULL
+        DR_TRY(json_object_get(node, keys[by]) == NULL || p->traits->finds_by[by]
                    ? read_list(&l, node, keys[by], by)
                    : dr_yaml_fail(r->document, node, keys[by], r->err, "this store takes %s",
-                                  usable[p->kind]));
+                                  dr_str_text(&usable)));
     }
     if (p->lookup_count == 0) {
         return dr_fail(r->err, DR_INPUT, "%s: no identity reaches this place; give it %s", p->where,
-                       usable[p->kind]);
+                       dr_str_text(&usable));
     }
     if (json_object_get(node, "when") != NULL &&
         p->lookup[p->lookup_count - 1].by != DR_SUBJECT_BY_FIELDS) {

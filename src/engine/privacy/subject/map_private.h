@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/yaml.h"
-#include "engine/privacy/subject/map.h"
+#include "engine/privacy/subject/store.h"
 
 struct map_reader {
     struct dr_subject_map *map;
@@ -17,5 +17,8 @@ struct map_reader {
 
 /* "FILE:LINE: KEY" in the map's arena. */
 const char *map_where(struct map_reader *r, const json_t *node, const char *key);
+enum map_ability { MAP_ANY, MAP_MASKS, MAP_IGNORES_CASE, MAP_HAS_ONLY_NAMES };
+/* `sql`, unless it is empty, and the other stores with that ability: "A, B and C". */
+const char *map_list_stores(const struct map_reader *r, const char *sql, enum map_ability ability);
 /* Reads "find", "when", "keys", "patterns" and "prefixes", once all places have their names. */
 enum dr_code map_read_lookups(struct map_reader *r, const json_t *node, struct dr_subject_place *p);

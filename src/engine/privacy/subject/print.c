@@ -72,7 +72,7 @@ void dr_subject_print_not_found(const json_t *found, struct dr_str *out)
 
 static void add_value(const json_t *value, struct dr_str *out);
 
-/* MongoDB writes {"$oid": "..."} and {"$date": {"$numberLong": "..."}}. */
+/* Extended JSON has {"$oid": "..."} and {"$date": {"$numberLong": "..."}}. */
 static bool add_wrapped(const json_t *value, struct dr_str *out)
 {
     char when[WIDTH_MAX];

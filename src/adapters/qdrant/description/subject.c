@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds points of Qdrant that the map does not name: those inside lists, and those in the other
- * copy of a reshard. It only plans jobs and reads. The search's thread.
+/* Writes the jobs that find or delete a person's points. Also finds points inside lists, and the
+ * other copy of a reshard, for which it plans jobs and reads. The search's thread.
  *
  * Qdrant follows a path through a list only if the path says so: "m.u" and "m[].u" are two
  * *spellings*, each with its own index. A job gets only those that some point uses, because any
@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "archive/rows/cell.h"
-#include "data/warning.h"
+#include "base/set.h"
 #include "engine/job/sample.h"
 #include "engine/operation/stored.h"
-#include "jobs/subject_erase/kind_private.h"
+#include "jobs/subject_erase/selection.h"
 
 enum { SPELLINGS_MAX = 256, READ_POINTS_MAX = 10000 };
 
@@ -126,13 +126,16 @@ static bool excludes_others(const char *spelling)
 
 /* The first spelling that can be searched is always used. Its index narrows down the questions
  * about the others. */
-static void choose_spellings(struct subject_search *s, const struct subject_site *site,
-                             const char *path, const json_t *all)
+static json_t *spell_path(const struct dr_subject_place *p, const char *path, struct dr_set *blind)
 {
+    DR_AUTO(json) json_t *all = list_spellings(path);
+    if (json_array_size(all) <= 1) {
+        return NULL;
+    }
     json_t *used = json_array(), *refused = json_array();
     const char *lacked = NULL;
     bool is_settled = false;
-    for (size_t i = 0; subject_ok(s) && !is_settled && i < json_array_size(all); i++) {
+    for (size_t i = 0; !is_settled && i < json_array_size(all); i++) {
         json_t *one = json_array_get(all, i);
         const bool is_first = json_array_size(used) == 0;
         struct dr_prepared job;
@@ -141,10 +144,10 @@ static void choose_spellings(struct subject_search *s, const struct subject_site
         if (lacked != NULL) {
             dr_json_put(&filter, "must", json_pack("{s:{s:s}}", "is_empty", "key", lacked));
         }
-        if (plan_purge(site->place, filter, &job) != DR_OK) {
-            subject_push(s, refused, json_incref(one));
+        if (plan_purge(p, filter, &job) != DR_OK) {
+            dr_json_push(&refused, json_incref(one));
         } else if (is_first || dr_plan_estimated(job.plan) > 0) {
-            subject_push(s, used, json_incref(one));
+            dr_json_push(&used, json_incref(one));
             if (is_first && excludes_others(json_string_value(one))) {
                 lacked = json_string_value(one);
                 is_settled = dr_plan_estimated(job.plan) == 0;
@@ -154,58 +157,14 @@ static void choose_spellings(struct subject_search *s, const struct subject_site
     }
     const bool is_cut = json_array_size(all) == SPELLINGS_MAX;
     if (is_cut) {
-        subject_push(s, refused, json_string(path));
+        dr_json_push(&refused, json_string(path));
     }
     if (!is_settled && json_array_size(refused) > 0 &&
-        (is_cut || json_array_size(used) == 0 || !are_unused(site->place, lacked, refused))) {
-        subject_put(s, site->blind_paths, json_string_value(json_array_get(refused, 0)),
-                    json_true());
+        (is_cut || json_array_size(used) == 0 || !are_unused(p, lacked, refused))) {
+        (void)dr_set_add_text(blind, json_string_value(json_array_get(refused, 0)));
     }
-    subject_put(s, site->spellings, path, used);
     json_decref(refused);
-}
-
-void subject_points_spell(struct subject_search *s, const struct subject_site *site)
-{
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        const struct dr_subject_lookup *l = &site->place->lookup[i];
-        for (uint32_t k = 0; json_array_size(site->values[i].tuples) > 0 && k < l->term_count;
-             k++) {
-            const char *path = l->term[k].field;
-            json_t *all = path == NULL || json_object_get(site->spellings, path) != NULL
-                              ? json_array()
-                              : list_spellings(path);
-            if (subject_have(s, all != NULL) && json_array_size(all) > 1) {
-                choose_spellings(s, site, path, all);
-            }
-            json_decref(all);
-        }
-    }
-}
-
-/* ---- what stays ---- */
-
-json_t *subject_points_withheld(struct subject_search *s, const struct subject_site *site)
-{
-    const char *id;
-    json_t *ids = json_object(), *ignored;
-    json_object_foreach(site->withheld, id, ignored)
-    {
-        if (strchr(id, '\n') != NULL) {
-            (void)subject_have(s, json_object_setn(ids, id, strcspn(id, "\n"), json_true()) == 0);
-        }
-    }
-    return ids;
-}
-
-void subject_points_doubt(struct subject_search *s, const struct subject_site *site,
-                          const char *collection, const char *reason)
-{
-    dr_warn(s->warnings, DR_WARN_NOT_SEARCHED, "%s was not searched in full: %s", collection,
-            reason);
-    subject_push(s, s->unsearched,
-                 json_pack("{s:s, s:s, s:s}", "store", site->place->store, "table", collection,
-                           "reason", reason));
+    return used;
 }
 
 /* ---- the other copy of a reshard ---- */
@@ -234,19 +193,19 @@ static enum dr_code list_reshards(struct dr_queue *q, json_t **list, struct dr_e
     return rc == DR_OK && *list == NULL ? dr_fail_text(err) : rc;
 }
 
-/* Adds each collection that a chain of reshards connects with one in `names`, as {NAME: OP}. */
-static void add_relatives(struct subject_search *s, const json_t *reshards, json_t *names)
+/* Adds each collection that a chain of reshards connects with one in `names`, with its "op". */
+static void add_relatives(const json_t *reshards, struct dr_set *names)
 {
-    for (size_t known = 0; subject_ok(s) && known < json_object_size(names);) {
-        known = json_object_size(names);
+    for (size_t known = 0; known < names->count;) {
+        known = names->count;
         for (size_t i = 0; i < json_array_size(reshards); i++) {
             const json_t *reshard = json_array_get(reshards, i);
             const char *pair[] = {dr_json_get_text(reshard, "old"),
                                   dr_json_get_text(reshard, "new")};
             for (size_t k = 0; k < 2; k++) {
-                if (json_object_get(names, pair[k]) != NULL &&
-                    dr_json_get_integer(names, pair[1 - k]) == 0) {
-                    subject_put(s, names, pair[1 - k], json_incref(json_object_get(reshard, "op")));
+                if (dr_set_has_text(names, pair[k])) {
+                    uint64_t *op = dr_set_put(names, pair[1 - k], strlen(pair[1 - k]));
+                    *op = *op != 0 ? *op : dr_json_get_count(reshard, "op");
                 }
             }
         }
@@ -254,102 +213,144 @@ static void add_relatives(struct subject_search *s, const json_t *reshards, json
 }
 
 /* Sets *name_out to the collection that the place's name stands for. */
-static enum dr_code resolve(struct subject_search *s, const struct dr_subject_place *p,
+static enum dr_code resolve(struct dr_arena *arena, const struct dr_subject_place *p,
                             const char **name_out)
 {
     struct dr_prepared job;
     const enum dr_code rc = plan_purge(p, nil_point("must"), &job);
     const json_t *name =
         job.request == NULL ? NULL : json_object_get(job.request->json, "resolved");
-    *name_out =
-        json_is_string(name) ? dr_arena_strdup(s->arena, json_string_value(name)) : p->table;
-    (void)subject_have(s, *name_out != NULL);
+    *name_out = json_is_string(name) ? dr_arena_strdup(arena, json_string_value(name)) : p->table;
     dr_prepared_fini(&job);
     return rc;
 }
 
-static void note_point(void *ids, json_t *row, const char *id, size_t bytes)
+static enum dr_code find_copies(struct dr_queue *q, const struct dr_subject_map *map,
+                                const struct dr_subject_place *place, struct dr_set *copies,
+                                struct dr_err *err)
 {
-    (void)json_object_setn_nocheck(ids, id, bytes, json_true());
+    DR_AUTO(json) json_t *reshards = json_array();
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(DR_NAME_BYTES);
+    DR_AUTO(set) struct dr_set relatives = {0}, mapped = {0};
+    struct dr_subject_place copy = *place;
+    const char *name = NULL;
+    DR_TRY(list_reshards(q, &reshards, err));
+    for (uint32_t i = 0; json_array_size(reshards) > 0 && i < map->place_count; i++) {
+        if (strcmp(map->place[i]->url, place->url) == 0) {
+            (void)resolve(arena, map->place[i], &name);
+            (void)dr_set_add_text(&mapped, name);
+            (void)dr_set_add_text(&relatives, map->place[i] == place ? name : NULL);
+        }
+    }
+    add_relatives(reshards, &relatives);
+    for (size_t i = 0, bytes = 0; i < relatives.count; i++) {
+        copy.table = dr_set_key(&relatives, i, &bytes);
+        const uint64_t op = dr_set_get(&relatives, copy.table, bytes);
+        if (op != 0 && resolve(arena, &copy, &name) != DR_NOT_FOUND &&
+            !dr_set_has_text(&mapped, name)) {
+            *dr_set_put(copies, copy.table, bytes) = op;
+        }
+    }
+    return DR_OK;
 }
 
-/* A copy that cannot be searched does not prevent the erasure. */
-static void search_copy(struct subject_search *s, const struct subject_site *site,
-                        const struct dr_subject_place *p, json_int_t op_id)
+/* ---- jobs ---- */
+
+/* Adds a condition for each spelling of the field. Takes the reference of `match`. */
+static void add_matches(const struct dr_subject_selection *sel, const char *field, json_t *match,
+                        json_t **any)
 {
-    const struct dr_subject_term *term = &p->lookup[0].term[0];
-    struct subject_site copy = *site;
-    copy.place = p;
-    copy.root = &copy;
-    copy.take = note_point;
-    DR_AUTO(json) json_t *ids = copy.take_arg = json_object();
-    copy.spellings = json_object();
-    copy.blind_paths = json_object();
-    subject_items_read(s, &copy);
-    if (s->rc != DR_NOMEM && (!subject_ok(s) || json_object_size(copy.blind_paths) > 0)) {
-        s->rc = DR_OK;
-        dr_err_clear(&s->err);
-        subject_points_doubt(s, site, p->table,
-                             "it is a reshard's other copy and could not be read; finish the "
-                             "reshard or roll it back, and erase again");
+    const json_t *spellings = json_object_get(sel->spellings, field);
+    for (size_t i = 0; i == 0 || i < json_array_size(spellings); i++) {
+        const char *key = json_string_value(json_array_get(spellings, i));
+        dr_json_push(any,
+                     json_pack("{s:s, s:O}", "key", key != NULL ? key : field, "match", match));
     }
-    if (json_object_size(ids) > 0) {
-        subject_push(s, s->left_copies,
-                     json_pack("{s:s, s:s, s:s, s:s, s:I, s:b}", "store", p->store, "table",
-                               p->table, "column", term->field != NULL ? term->field : "id",
-                               "holds", "copies", "items", (json_int_t)json_object_size(ids),
-                               "kept", false));
-        dr_warn(s->warnings, DR_WARN_ITEMS_STAY,
-                "%s: points that stay in %s, the other copy of the reshard in "
-                "operation %" JSON_INTEGER_FORMAT ": %zu; finish the reshard or "
-                "roll it back, or delete that copy if the reshard was stopped",
-                site->name, p->table, op_id, json_object_size(ids));
-    }
-    json_decref(copy.blind_paths);
-    json_decref(copy.spellings);
+    json_decref(match);
 }
 
-/* `own` has the collection of each site, or NULL. */
-static void search_copies(struct subject_search *s, const struct subject_site *site,
-                          const json_t *reshards, const char *const *own)
+/* Qdrant takes a list of numbers or one of strings. A point's id is a number or a UUID. */
+static json_t *qdrant_condition(const struct dr_subject_selection *sel, uint32_t term, size_t from,
+                                size_t upto)
 {
-    struct dr_subject_place p = *site->place;
-    const char *name, *resolved = NULL;
-    json_t *names = json_pack("{s:i}", own[site->index], 0), *op;
-    (void)subject_have(s, names != NULL);
-    add_relatives(s, reshards, names);
-    json_object_foreach(names, name, op)
-    {
-        p.table = name;
-        bool is_left = json_integer_value(op) != 0 && resolve(s, &p, &resolved) != DR_NOT_FOUND;
-        for (size_t i = 0; is_left && subject_ok(s) && i < s->site_count; i++) {
-            is_left = own[i] == NULL || strcmp(own[i], resolved) != 0 ||
-                      strcmp(s->site[i]->place->url, p.url) != 0;
+    const struct dr_subject_term *t = &sel->lookup->term[term];
+    json_t *lists[] = {json_array(), json_array()};
+    json_t *any = json_array();
+    for (size_t n = from; n < upto; n++) {
+        const char *text = dr_subject_text(sel, n, term);
+        int64_t number = 0;
+        if (dr_subject_may_be(t, DR_SUBJECT_INTEGER, text) && dr_parse_i64(text, &number) &&
+            (t->field != NULL || number >= 0)) {
+            dr_json_push(&lists[0], json_integer(number));
         }
-        if (is_left && subject_ok(s)) {
-            search_copy(s, site, &p, json_integer_value(op));
+        if (t->field == NULL ? dr_subject_may_be(t, DR_SUBJECT_UUID, text)
+                             : t->piece_count > 1 || t->type != DR_SUBJECT_INTEGER) {
+            dr_json_push(&lists[1], json_string(text));
         }
     }
-    json_decref(names);
+    for (size_t i = 0; i < 2; i++) {
+        if (t->type == DR_SUBJECT_BOOLEAN && i == 1) {
+            add_matches(sel, t->field,
+                        json_pack("{s:b}", "value", dr_subject_text(sel, from, term)[0] == 't'),
+                        &any);
+        } else if (t->field != NULL && json_array_size(lists[i]) > 0) {
+            add_matches(sel, t->field, json_pack("{s:O}", "any", lists[i]), &any);
+        } else if (lists[i] == NULL || json_array_size(lists[i]) > 0) {
+            dr_json_push(&any, json_pack("{s:O}", "has_id", lists[i]));
+        }
+        json_decref(lists[i]);
+    }
+    if (json_array_size(any) == 0) { /* an empty "should" would match every point */
+        dr_json_push(&any, json_pack("{s:[s]}", "has_id", "00000000-0000-0000-0000-000000000000"));
+        return json_pack("{s:O, s:o}", "must", any, "must_not", any);
+    }
+    return json_pack("{s:o}", "should", any);
 }
 
-void subject_points_search_copies(struct subject_search *s, struct dr_queue *q)
+static json_t *qdrant_filter(const struct dr_subject_selection *sel)
 {
-    DR_AUTO(json) json_t *reshards = NULL;
-    DR_AUTO(free) const char **own = dr_calloc(s->site_count + 1, sizeof *own);
-    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        const struct dr_subject_place *p = s->site[i]->place;
-        if (p->kind == DR_SUBJECT_QDRANT && reshards == NULL) {
-            reshards = json_array();
-            s->rc = list_reshards(q, &reshards, &s->err);
-        }
-        if (p->kind == DR_SUBJECT_QDRANT && json_array_size(reshards) > 0) {
-            (void)resolve(s, p, &own[i]);
-        }
+    if (sel->lookup == NULL) {
+        return json_pack("{s:[{s:o}]}", "must", "has_id", dr_subject_keys(sel));
     }
-    for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
-        if (own[i] != NULL && s->site[i]->action == DR_SUBJECT_DELETE) {
-            search_copies(s, s->site[i], reshards, own);
+    const uint32_t varying = dr_subject_count_varying(sel->lookup);
+    DR_AUTO(json) json_t *any = json_array();
+    json_t *all = json_array();
+    for (size_t n = sel->from; varying > 1 && n < sel->upto; n++) {
+        json_t *terms = json_array();
+        for (uint32_t i = 0; i < varying; i++) {
+            dr_json_push(&terms, qdrant_condition(sel, i, n, n + 1));
         }
+        dr_json_push(&any, json_pack("{s:o}", "must", terms));
     }
+    dr_json_push(&all, varying > 1 ? json_pack("{s:O}", "should", any)
+                                   : qdrant_condition(sel, 0, sel->from, sel->upto));
+    for (uint32_t i = varying; i < sel->lookup->term_count; i++) {
+        dr_json_push(&all, qdrant_condition(sel, i, 0, 1));
+    }
+    json_t *spared = sel->spared != NULL ? json_pack("{s:O}", "has_id", sel->spared) : NULL;
+    return json_pack("{s:o, s:o*}", "must", all, "must_not", spared);
 }
+
+static json_t *select_job(const struct dr_subject_selection *sel)
+{
+    return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", sel->place->table,
+                     "filter", qdrant_filter(sel));
+}
+
+static json_t *scan_job(const struct dr_subject_scan *scan)
+{
+    return json_pack("{s:s, s:s, s:o}", "kind", "qdrant.purge", "collection", scan->table, "filter",
+                     nil_point("must_not"));
+}
+
+const struct dr_store_subject dr_qdrant_subject = {
+    .finds_by = {[DR_SUBJECT_BY_FIELDS] = true, [DR_SUBJECT_BY_KEY] = true},
+    .select_job = select_job,
+    .scan_job = scan_job,
+    .key_field = "id",
+    .fields_member = "payload",
+    .has_strict_types = true,
+    .shard_member = "shard_key",
+    .spell_path = spell_path,
+    .find_copies = find_copies,
+};
