@@ -355,32 +355,32 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
 
 /* If an archive has an item with one of the keys, that item says whose the key was. */
 static void drop_archived(struct subject_search *s, struct dr_queue *q,
-                          const struct subject_site *site, json_t *keys)
+                          const struct subject_site *site, struct dr_set *keys)
 {
     const char *name =
         dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
-    json_t *record = subject_archives_record(s, s->archives), *recalled = NULL, *ignored;
-    json_t *rivals = json_pack("{s:o}", name, json_copy(keys)),
-           *rest = json_object_get(rivals, name);
+    DR_AUTO(json) json_t *record = subject_archives_record(s, s->archives);
+    DR_AUTO(json) json_t *rivals = json_pack("{s:{}}", name), *recalled = NULL;
+    DR_AUTO(set) struct dr_set all = *keys;
+    json_t *rest = json_object_get(rivals, name);
     struct dr_recollection r = {.rivals = rivals};
-    const char *key;
-    void *next;
+    for (size_t i = 0; i < all.count; i++) {
+        subject_put(s, rest, dr_set_key(&all, i, NULL), json_true());
+    }
     if (subject_have(s, rivals != NULL)) {
         s->rc = dr_erasure_recollect(q, record, &r, &recalled, &s->err);
     }
     const json_t *own = json_object_get(recalled, name);
     for (size_t i = 0; i < json_array_size(own); i++) {
-        (void)json_object_del(keys, json_string_value(json_array_get(own, i)));
+        (void)json_object_del(rest, json_string_value(json_array_get(own, i)));
     }
-    json_object_foreach_safe(keys, next, key, ignored)
-    {
-        if (r.has_unread || json_object_get(rest, key) == NULL) {
-            (void)json_object_del(keys, key);
+    *keys = (struct dr_set){0};
+    for (size_t n = 0, bytes = 0; n < all.count; n++) {
+        const char *key = dr_set_key(&all, n, &bytes);
+        if (!r.has_unread && json_object_get(rest, key) != NULL) {
+            *dr_set_put(keys, key, bytes) = dr_set_get(&all, key, bytes);
         }
     }
-    json_decref(recalled);
-    json_decref(rivals);
-    json_decref(record);
 }
 
 /* The application may have deleted a person's own item, and left those that refer to it. */
@@ -388,12 +388,12 @@ static void follow_absent(struct subject_search *s, struct dr_queue *q)
 {
     bool is_any = false;
     for (size_t i = 0; subject_ok(s) && s->known == NULL && i < s->map->place_count; i++) {
-        json_t *keys = subject_find_absent(s, s->site[i]);
-        if (q != NULL && json_object_size(keys) > 0) {
-            drop_archived(s, q, s->site[i], keys);
+        struct dr_set keys = subject_find_absent(s, s->site[i]);
+        if (q != NULL && keys.count > 0) {
+            drop_archived(s, q, s->site[i], &keys);
         }
         s->site[i]->absent = keys;
-        is_any |= json_object_size(keys) > 0;
+        is_any |= keys.count > 0;
     }
     if (subject_ok(s) && is_any) {
         subject_search_repeat(s);

@@ -63,15 +63,12 @@ static void keep_field(const struct reading *r, const json_t *fields, const char
 static json_t *row_of(const struct reading *r, const json_t *fields)
 {
     const struct dr_subject_place *p = r->site->place;
-    const char *path;
-    json_t *ignored;
     json_t *row = json_object();
-    json_object_foreach(r->site->wanted, path, ignored)
-    {
-        keep_field(r, fields, path, row);
+    for (size_t i = 0; i < r->site->wanted.count; i++) {
+        keep_field(r, fields, dr_set_key(&r->site->wanted, i, NULL), row);
     }
-    for (size_t i = 0; i < json_array_size(r->site->names); i++) {
-        keep_field(r, fields, json_string_value(json_array_get(r->site->names, i)), row);
+    for (size_t i = 0; i < r->site->names.count; i++) {
+        keep_field(r, fields, dr_set_key(&r->site->names, i, NULL), row);
     }
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count && p->lookup[i].term[k].field != NULL;
@@ -138,7 +135,7 @@ static void name_item(const struct reading *r, const struct dr_archive_item *ite
         dr_str_addf(id, "\n%" JSON_INTEGER_FORMAT, json_integer_value(key));
     }
     if (is_withheld) { /* a job cannot tell the two apart */
-        subject_put(r->search, r->site->withheld, dr_str_text(id), json_true());
+        (void)dr_set_add_text(r->site->withheld, dr_str_text(id));
     }
 }
 
@@ -165,8 +162,7 @@ static void take_row(const struct reading *r, const struct dr_archived_row *row)
     }
     if (site->sharing != DR_SUBJECT_SHARED_ERASE && site->take == NULL &&
         mentions_others(r, kept)) {
-        (void)subject_have(s, json_object_setn_nocheck(site->withheld, dr_str_text(&id), id.len,
-                                                       json_true()) == 0);
+        (void)dr_set_add(site->withheld, dr_str_text(&id), id.len);
     }
     if (is_large && !r->needs_all) {
         (void)subject_site_see(s, site, dr_str_text(&id), id.len, NULL);
@@ -255,10 +251,8 @@ enum dr_code subject_items_scan(const struct dr_store_subject *traits, const cha
 struct dr_set subject_items_withheld(const struct subject_site *site)
 {
     struct dr_set ids = {0};
-    const char *id;
-    json_t *ignored;
-    json_object_foreach(site->withheld, id, ignored)
-    {
+    for (size_t n = 0; n < site->withheld->count; n++) {
+        const char *id = dr_set_key(site->withheld, n, NULL);
         if (site->place->traits->shard_member != NULL && strchr(id, '\n') != NULL) {
             (void)dr_set_add(&ids, id, strcspn(id, "\n"));
         }
@@ -286,7 +280,7 @@ void subject_items_read(struct subject_search *s, struct subject_site *site)
     const struct dr_store_subject *traits = site->place->traits;
     DR_AUTO(set) struct dr_set withheld_ids = subject_items_withheld(site);
     const bool is_direct = subject_site_starts_at_identity(site);
-    const bool needs_all = s->wants_items || json_object_size(site->wanted) > 0 ||
+    const bool needs_all = s->wants_items || site->wanted.count > 0 ||
                            (!has_names(site) && is_direct) ||
                            (traits->has_collations && has_texts(site));
     const bool is_judged = !has_names(site) && site->sharing != DR_SUBJECT_SHARED_ERASE;
@@ -320,11 +314,6 @@ void subject_items_doubt(struct subject_search *s, const struct subject_site *si
                            "reason", reason));
 }
 
-static void note_id(void *ids, json_t *row, const char *id, size_t bytes)
-{
-    (void)dr_set_add(ids, id, bytes);
-}
-
 /* A copy that cannot be searched does not prevent the erasure. */
 static void search_copy(struct subject_search *s, const struct subject_site *site,
                         const struct dr_subject_place *p, json_int_t op_id)
@@ -333,7 +322,7 @@ static void search_copy(struct subject_search *s, const struct subject_site *sit
     struct subject_site copy = *site;
     copy.place = p;
     copy.root = &copy;
-    copy.take = note_id;
+    copy.take = subject_note_id;
     DR_AUTO(set) struct dr_set ids = {0}, blind = {0};
     copy.take_arg = &ids;
     copy.spellings = json_object();

@@ -291,7 +291,7 @@ static bool is_inexact(const struct subject_site *site)
             }
         }
     }
-    return site->near_misses > 0 || json_object_size(site->withheld) > 0;
+    return site->near_misses > 0 || site->withheld->count > 0;
 }
 
 /* An erasure takes the items that were read, where they were. Looking again asks by the values, to

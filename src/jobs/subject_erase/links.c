@@ -28,9 +28,8 @@ static bool leads_back(const struct subject_search *s, const struct subject_link
 /* A child that only lists mentions says nothing about the rows that a staying parent owns. */
 static bool speaks_for(const struct subject_site *site, const struct subject_link *l)
 {
-    return site->table == l->table &&
-           (l->parent->action == DR_SUBJECT_DELETE || !site->place->only_lists_mentions ||
-            json_object_size(site->wanted) > 0);
+    return site->table == l->table && (l->parent->action == DR_SUBJECT_DELETE ||
+                                       !site->place->only_lists_mentions || site->wanted.count > 0);
 }
 
 static struct subject_site *find_listed(const struct subject_search *s,
@@ -241,10 +240,10 @@ static void choose_read(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         site->is_related = site->has_links;
-        site->is_read = site->table != NULL &&
-                        (!s->is_erasing || s->has_holds || site->root == site ||
-                         site->has_own_job || site->action != DR_SUBJECT_DELETE ||
-                         json_object_size(site->wanted) > 0 || has_several_owners(s, site->table));
+        site->is_read =
+            site->table != NULL && (!s->is_erasing || s->has_holds || site->root == site ||
+                                    site->has_own_job || site->action != DR_SUBJECT_DELETE ||
+                                    site->wanted.count > 0 || has_several_owners(s, site->table));
         for (size_t k = 0; site->table != NULL && k < s->site_count; k++) {
             site->is_read = site->is_read || (k != i && s->site[k]->table == site->table);
         }
@@ -363,7 +362,7 @@ static void count_stranger(void *arg, json_t *row, const char *id, size_t bytes)
     struct check *c = arg;
     for (size_t i = 0; i < c->search->site_count; i++) {
         struct subject_site *site = c->search->site[i];
-        if (site->table == c->link->table && json_object_getn(site->seen, id, bytes) != NULL &&
+        if (site->table == c->link->table && dr_set_has(&site->seen.ids, id, bytes) &&
             (site->action == DR_SUBJECT_DELETE || subject_mask_releases(site, c->link->key))) {
             site->has_own_job = site->has_own_job || c->link->rule == SUBJECT_GONE_BEFORE;
             return;
@@ -382,25 +381,24 @@ static bool needs_parent(const struct subject_link *l)
 struct dependents {
     struct subject_search *search;
     const struct dr_sql_table *table;
-    json_t *ids;
+    struct dr_set ids;
 };
 
 /* A place with "find" speaks only for the rows that it finds. */
 static void take_dependent(void *arg, json_t *row, const char *id, size_t bytes)
 {
-    const struct dependents *d = arg;
+    struct dependents *d = arg;
     for (size_t i = 0; i < d->search->map->place_count; i++) {
         const struct subject_site *site = d->search->site[i];
-        if (site->table == d->table && json_object_getn(site->seen, id, bytes) != NULL) {
-            (void)subject_have(d->search,
-                               json_object_setn_nocheck(d->ids, id, bytes, json_true()) == 0);
+        if (site->table == d->table && dr_set_has(&site->seen.ids, id, bytes)) {
+            (void)dr_set_add(&d->ids, id, bytes);
         }
     }
 }
 
-json_t *subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
+struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t)
 {
-    struct dependents found = {s, t, json_object()};
+    struct dependents found = {s, t, {0}};
     const bool has_any = subject_is_plainly_deleted(s, t);
     for (size_t i = 0; has_any && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
@@ -424,7 +422,7 @@ static bool may_be_in_the_way(const struct subject_search *s, const struct subje
     }
     return l->child == NULL
                ? l->rule == SUBJECT_GONE_BEFORE || (l->is_unclear && subject_names_owners(s, NULL))
-               : json_object_size(l->child->withheld) > 0 && needs_parent(l);
+               : l->child->withheld->count > 0 && needs_parent(l);
 }
 
 void subject_links_check(struct subject_search *s)

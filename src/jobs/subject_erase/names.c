@@ -29,15 +29,11 @@ static const char *find_field(const struct subject_site *site, const char *field
     return t == NULL ? field : NULL;
 }
 
-static void choose(struct subject_search *s, struct subject_site *site, const char *const *fields)
+static void choose(struct subject_site *site, const char *const *fields)
 {
-    json_decref(site->names);
-    site->names = json_array();
+    dr_set_fini(&site->names);
     for (; *fields != NULL; fields++) {
-        const char *field = find_field(site, *fields);
-        if (field != NULL) {
-            subject_push(s, site->names, json_string(field));
-        }
+        (void)dr_set_add_text(&site->names, find_field(site, *fields));
     }
 }
 
@@ -49,7 +45,7 @@ void subject_names_choose(struct subject_search *s)
     }
     for (size_t i = 0; count > 1 && i < s->site_count; i++) {
         if (s->site[i]->is_person) {
-            choose(s, s->site[i], person_fields);
+            choose(s->site[i], person_fields);
         }
     }
     for (size_t i = 0; i < s->link_count; i++) {
@@ -57,7 +53,7 @@ void subject_names_choose(struct subject_search *s)
         if (l->child != NULL && !l->child->is_person && subject_is_anchor(s, l->parent->table) &&
             subject_key_is_nullable(l->table, l->key) &&
             !dr_guess_is_mention(l->key->child_column[0])) {
-            choose(s, l->child, guest_fields);
+            choose(l->child, guest_fields);
         }
     }
 }
@@ -65,13 +61,13 @@ void subject_names_choose(struct subject_search *s)
 void subject_names_of_guest(struct subject_search *s, const struct subject_site *site,
                             const json_t *row, json_t *texts)
 {
-    for (size_t i = 0; i < json_array_size(site->names); i++) {
-        subject_extract(s, row, json_string_value(json_array_get(site->names, i)), texts);
+    for (size_t i = 0; i < site->names.count; i++) {
+        subject_extract(s, row, dr_set_key(&site->names, i, NULL), texts);
     }
 }
 
 /* Initials say too little, and a `name` of one word may be a login. */
-static void add_words(struct subject_search *s, const char *field, const char *text, json_t *words)
+static void add_words(const char *field, const char *text, struct dr_set *words)
 {
     static const char separators[] = " ,.-";
     if (strchr(text, '@') != NULL || (strcasecmp(field, "name") == 0 && !strchr(text, ' '))) {
@@ -79,28 +75,29 @@ static void add_words(struct subject_search *s, const char *field, const char *t
     }
     for (size_t bytes = 0; *text != '\0'; text += bytes + (bytes == 0)) {
         bytes = strcspn(text, separators);
-        (void)subject_have(s, bytes < 2 || json_object_setn(words, text, bytes, json_true()) == 0);
+        (void)(bytes < 2 || dr_set_add(words, text, bytes));
     }
 }
 
-static json_t *words_of(struct subject_search *s, const struct subject_site *site, size_t person)
+static struct dr_set words_of(struct subject_search *s, const struct subject_site *site,
+                              size_t person)
 {
     const json_t *row = json_array_get(site->rows, site->own[person] - 1);
-    json_t *words = json_object(), *texts = json_array();
+    struct dr_set words = {0};
+    DR_AUTO(json) json_t *texts = json_array();
     DR_AUTO(str) struct dr_str folded = {0};
     const bool is_masked =
         site->action == DR_SUBJECT_MASK && s->is_on_record != NULL && s->is_on_record[person];
-    for (size_t i = 0; !is_masked && i < json_array_size(site->names); i++) {
-        const char *field = json_string_value(json_array_get(site->names, i));
+    for (size_t i = 0; !is_masked && i < site->names.count; i++) {
+        const char *field = dr_set_key(&site->names, i, NULL);
         (void)json_array_clear(texts);
         subject_extract(s, row, field, texts);
         const json_t *text = json_array_get(texts, 0);
         if (text != NULL) {
             dr_unicode_fold(json_string_value(text), json_string_length(text), &folded);
-            add_words(s, field, dr_str_text(&folded), words);
+            add_words(field, dr_str_text(&folded), &words);
         }
     }
-    json_decref(texts);
     return words;
 }
 
@@ -113,17 +110,12 @@ static bool differ(struct subject_search *s, const struct subject_site *a,
     if (!is_stated && strcmp(a->place->url, b->place->url) != 0) {
         return false;
     }
-    json_t *own = words_of(s, a, person), *other = words_of(s, b, person);
+    DR_AUTO(set) struct dr_set own = words_of(s, a, person), other = words_of(s, b, person);
     size_t common = 0;
-    const char *word;
-    json_t *ignored;
-    json_object_foreach(own, word, ignored)
-    {
-        common += json_object_get(other, word) != NULL;
+    for (size_t i = 0; i < own.count; i++) {
+        common += dr_set_has_text(&other, dr_set_key(&own, i, NULL));
     }
-    const bool is_within = common == json_object_size(own) || common == json_object_size(other);
-    json_decref(own);
-    json_decref(other);
+    const bool is_within = common == own.count || common == other.count;
     return !is_within && (is_stated || common == 0);
 }
 

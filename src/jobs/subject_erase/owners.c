@@ -286,17 +286,6 @@ static bool fits_parent(const struct edge *e, const json_t *tuple)
     return fits;
 }
 
-struct gathering {
-    struct subject_search *search;
-    json_t *rows;
-};
-
-static void gather(void *arg, json_t *row, const char *id, size_t bytes)
-{
-    const struct gathering *g = arg;
-    (void)subject_have(g->search, json_object_setn_nocheck(g->rows, id, bytes, row) == 0);
-}
-
 static void note_owner(struct subject_search *s, struct edge *e, const json_t *parent, json_t *who)
 {
     const char *value;
@@ -309,7 +298,7 @@ static void note_owner(struct subject_search *s, struct edge *e, const json_t *p
     }
 }
 
-static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, int depth);
+static struct verdict *weigh(struct judge *j, const void *holder, const json_t *rows, int depth);
 
 /* Returns true for the people, a text for somebody else, or null. */
 static json_t *owner_json(const struct judge *j, const struct dr_sql_table *t, const char *id,
@@ -386,10 +375,9 @@ static void find_missing_owners(struct subject_search *s, struct edge *e, json_t
 static void find_owners(struct judge *j, struct edge *e, json_t *values)
 {
     struct subject_search *s = j->search;
-    struct gathering parents = {s, json_object()};
+    struct subject_rowset parents = {0};
     DR_AUTO(json) json_t *tuples = json_array();
     const char *id;
-    size_t bytes, n = 0;
     json_t *item;
     json_object_foreach(values, id, item)
     {
@@ -398,15 +386,15 @@ static void find_owners(struct judge *j, struct edge *e, json_t *values)
             subject_put(s, e->owners, id, json_null());
         }
     }
-    subject_rows_each(s, e->parent, e->to, e->count, tuples, gather, &parents);
+    subject_rows_each(s, e->parent, e->to, e->count, tuples, subject_rowset_add, &parents);
     DR_AUTO(free) struct verdict *v = weigh(j, e->parent, parents.rows, depth_of(j, e->parent));
-    json_object_keylen_foreach(parents.rows, id, bytes, item)
-    {
-        DR_AUTO(json) json_t *who = owner_json(j, e->parent, id, bytes, &v[n++]);
-        note_owner(s, e, item, who);
+    for (size_t n = 0, bytes = 0; n < parents.ids.count; n++) {
+        id = dr_set_key(&parents.ids, n, &bytes);
+        DR_AUTO(json) json_t *who = owner_json(j, e->parent, id, bytes, &v[n]);
+        note_owner(s, e, json_array_get(parents.rows, n), who);
     }
     find_missing_owners(s, e, values);
-    json_decref(parents.rows);
+    subject_rowset_fini(&parents);
 }
 
 static void note_own_parents(struct subject_search *s, struct edge *e)
@@ -458,15 +446,13 @@ static void weigh_row(struct judge *j, const struct edge *e, const json_t *row, 
     }
 }
 
-/* A verdict for each of `rows`, {ID: ROW}, by the edges to tables above `depth`. dr_free it. */
+/* A verdict for each of `rows`, by the edges to tables above `depth`. dr_free it. */
 // NOLINTNEXTLINE(misc-no-recursion)
-static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, int depth)
+static struct verdict *weigh(struct judge *j, const void *holder, const json_t *rows, int depth)
 {
     struct subject_search *s = j->search;
-    const size_t count = json_object_size(rows);
+    const size_t count = json_array_size(rows);
     struct verdict *v = dr_calloc(count + 1, sizeof *v);
-    const char *id;
-    json_t *row;
     for (size_t n = 0; subject_ok(s) && n < count; n++) {
         v[n] = (struct verdict){.own = INT_MAX, .other = INT_MAX};
     }
@@ -477,12 +463,11 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
             continue;
         }
         DR_AUTO(json) json_t *values = json_object();
-        size_t n = 0;
         if (e->owners == NULL && e->parent != NULL) {
             note_own_parents(s, e);
         }
-        json_object_foreach(rows, id, row)
-        {
+        for (size_t n = 0; n < count; n++) {
+            const json_t *row = json_array_get(rows, n);
             if (!is_plainly_own(e, row) && meets_conditions(s, e, row)) {
                 subject_combine(s, row, e->from, e->count, values);
             }
@@ -490,9 +475,8 @@ static struct verdict *weigh(struct judge *j, const void *holder, json_t *rows, 
         if (e->parent != NULL) {
             find_owners(j, e, values);
         }
-        json_object_foreach(rows, id, row)
-        {
-            weigh_row(j, e, row, &v[n++]);
+        for (size_t n = 0; n < count; n++) {
+            weigh_row(j, e, json_array_get(rows, n), &v[n]);
         }
     }
     return v;
@@ -507,8 +491,8 @@ static void withhold(struct judge *j, const struct subject_site *site, const cha
         const struct subject_site *other = j->search->site[i];
         if (other == site || (holder_of(other) == holder_of(site) && !other->is_mention &&
                               !other->is_person && other->sharing != DR_SUBJECT_SHARED_ERASE)) {
-            j->has_withheld = subject_have(
-                j->search, json_object_setn_nocheck(other->withheld, id, bytes, json_true()) == 0);
+            (void)dr_set_add(other->withheld, id, bytes);
+            j->has_withheld = subject_ok(j->search);
         }
     }
 }
@@ -516,8 +500,7 @@ static void withhold(struct judge *j, const struct subject_site *site, const cha
 static void touch(struct subject_search *s, const json_t *who)
 {
     if (json_is_string(who)) {
-        (void)subject_have(s, json_object_setn_nocheck(s->touched, json_string_value(who),
-                                                       json_string_length(who), json_true()) == 0);
+        (void)dr_set_add(&s->touched, json_string_value(who), json_string_length(who));
     }
 }
 
@@ -588,16 +571,16 @@ static void judge_site(struct judge *j, struct subject_site *site)
                                                depth_of(j, site->table) == 0);
     const int by_lookups = distance_by_lookups(site);
     j->takes_mentions = site->root == site;
-    DR_AUTO(free) struct verdict *v = weigh(j, holder_of(site), site->seen, is_people ? 0 : FAR);
+    DR_AUTO(free)
+    struct verdict *v = weigh(j, holder_of(site), site->seen.rows, is_people ? 0 : FAR);
     j->takes_mentions = false;
-    DR_AUTO(json) json_t *dependents = NULL;
-    const char *id;
-    size_t bytes, n = 0;
-    json_t *row;
-    json_object_keylen_foreach(site->seen, id, bytes, row)
-    {
+    DR_AUTO(set) struct dr_set dependents = {0};
+    bool has_dependents = false;
+    for (size_t n = 0, bytes = 0; n < site->seen.ids.count; n++) {
+        const char *id = dr_set_key(&site->seen.ids, n, &bytes);
+        const json_t *row = json_array_get(site->seen.rows, n);
         const bool is_looked_up = n < site->looked_up;
-        const struct verdict *own = &v[n++];
+        const struct verdict *own = &v[n];
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
         const bool is_another = is_people && !is_looked_up;
         const bool is_shared = own->who != NULL && own->other <= distance;
@@ -611,8 +594,9 @@ static void judge_site(struct judge *j, struct subject_site *site)
             touch(s, is_shared && !is_another ? own->who : other);
         }
         if (must_withhold(s, site, other == NULL && own->other == distance)) {
-            dependents = dependents != NULL ? dependents : subject_links_dependents(s, site->table);
-            if (json_object_getn(dependents, id, bytes) == NULL) {
+            dependents = has_dependents ? dependents : subject_links_dependents(s, site->table);
+            has_dependents = true;
+            if (!dr_set_has(&dependents, id, bytes)) {
                 withhold(j, site, id, bytes);
             }
         }
@@ -669,12 +653,10 @@ static void judge_link(struct judge *j, const struct subject_link *l)
     struct subject_search *s = j->search;
     const struct dr_sql_foreign_key *k = l->key;
     DR_AUTO(json) json_t *used = json_object();
-    const char *id;
-    size_t bytes;
-    json_t *row;
     read_referrers(s, l, used);
-    json_object_keylen_foreach(l->parent->seen, id, bytes, row)
-    {
+    for (size_t n = 0, bytes = 0; n < l->parent->seen.ids.count; n++) {
+        const char *id = dr_set_key(&l->parent->seen.ids, n, &bytes);
+        const json_t *row = json_array_get(l->parent->seen.rows, n);
         DR_AUTO(json) json_t *value = json_object();
         subject_combine(s, row, k->parent_column, k->columns.count, value);
         if (json_object_size(value) > 0 &&
@@ -687,13 +669,9 @@ static void judge_link(struct judge *j, const struct subject_link *l)
 /* A row that the person shares by a value stays, although a key of its own may lead to it too. */
 static void judge_avoided(struct judge *j, const struct subject_site *site)
 {
-    const char *id;
-    size_t bytes;
-    json_t *ignored;
-    json_object_keylen_foreach(site->avoided, id, bytes, ignored)
-    {
-        if (json_object_getn(site->seen, id, bytes) == NULL &&
-            json_object_getn(site->withheld, id, bytes) == NULL &&
+    for (size_t n = 0, bytes = 0; n < site->avoided.count; n++) {
+        const char *id = dr_set_key(&site->avoided, n, &bytes);
+        if (!dr_set_has(&site->seen.ids, id, bytes) && !dr_set_has(site->withheld, id, bytes) &&
             subject_is_own(j->search, site->table, id, bytes)) {
             withhold(j, site, id, bytes);
         }
@@ -705,9 +683,6 @@ static void judge_avoided(struct judge *j, const struct subject_site *site)
 static void count_others(struct judge *j)
 {
     struct subject_search *s = j->search;
-    const char *id;
-    size_t bytes;
-    json_t *row;
     for (size_t i = 0; s->is_erasing && i < s->link_count; i++) {
         const struct subject_link *l = s->link[i];
         const bool is_cleared = l->is_mention ? l->parent->action == DR_SUBJECT_DELETE
@@ -718,16 +693,15 @@ static void count_others(struct judge *j)
     }
     for (size_t i = 0; i < s->table_count; i++) {
         const struct dr_sql_table *t = s->table[i].table;
-        json_t *rows = s->table[i].strangers;
-        DR_AUTO(free) struct verdict *v = weigh(j, t, rows, j->depth[i] > 0 ? FAR : 0);
-        size_t n = 0;
-        json_object_keylen_foreach(rows, id, bytes, row)
-        {
-            DR_AUTO(json) json_t *who = owner_json(j, t, id, bytes, &v[n++]);
+        const struct subject_rowset *others = &s->table[i].strangers;
+        DR_AUTO(free) struct verdict *v = weigh(j, t, others->rows, j->depth[i] > 0 ? FAR : 0);
+        for (size_t n = 0, bytes = 0; n < others->ids.count; n++) {
+            const char *id = dr_set_key(&others->ids, n, &bytes);
+            DR_AUTO(json) json_t *who = owner_json(j, t, id, bytes, &v[n]);
             touch(s, who);
         }
     }
-    s->others = json_object_size(s->touched);
+    s->others = s->touched.count;
 }
 
 static void judge_all(struct judge *j)

@@ -100,7 +100,7 @@ static bool seems_people(const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
     bool holds_people =
-        dr_guess_holds_people(p->table) && (site->index == 0 || json_object_size(site->wanted) > 0);
+        dr_guess_holds_people(p->table) && (site->index == 0 || site->wanted.count > 0);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         if (p->lookup[i].source != NULL) {
             return false;
@@ -132,7 +132,7 @@ void subject_people_choose_sites(struct subject_search *s)
             for (uint32_t n = 0; n < p->lookup[k].term_count && p->lookup[k].term[n].field != NULL;
                  n++) {
                 const struct dr_subject_term *t = &p->lookup[k].term[n];
-                subject_put(s, site->wanted, t->field, json_string(t->where));
+                subject_site_want(site, t->field, t->where);
             }
         }
     }
@@ -224,17 +224,17 @@ static bool assign(struct resolver *r, const struct subject_site *site, size_t f
 
 /* ---- keys without an item ---- */
 
-json_t *subject_find_absent(struct subject_search *s, const struct subject_site *site)
+struct dr_set subject_find_absent(struct subject_search *s, const struct subject_site *site)
 {
     const struct dr_subject_lookup *l = subject_key_lookup(site);
     const json_t *tuples =
         l != NULL && site->near_misses == 0 ? site->values[l - site->place->lookup].tuples : NULL;
-    json_t *keys = json_array(), *all = json_object(), *absent = json_object();
+    DR_AUTO(json) json_t *keys = json_array();
+    struct dr_set absent = {0};
     for (size_t i = 0; i < json_array_size(tuples); i++) {
         json_t *key = json_array_get(json_array_get(tuples, i), 0);
         json_t *person = json_array_get(subject_values_people(s, site, l, key), 0);
         if (person != NULL && site->own[json_integer_value(person)] == 0) {
-            subject_put(s, all, json_string_value(key), json_incref(person));
             subject_push(s, keys, json_incref(key));
         }
     }
@@ -242,18 +242,18 @@ json_t *subject_find_absent(struct subject_search *s, const struct subject_site 
         subject_drop_taken(s, site, l->term[0].field, keys);
     }
     for (size_t i = 0; i < json_array_size(keys); i++) {
-        const char *key = json_string_value(json_array_get(keys, i));
-        subject_put(s, absent, key, json_incref(json_object_get(all, key)));
+        const json_t *key = json_array_get(keys, i),
+                     *people = subject_values_people(s, site, l, key);
+        *dr_set_put(&absent, json_string_value(key), json_string_length(key)) =
+            (uint64_t)json_integer_value(json_array_get(people, 0));
     }
-    json_decref(keys);
-    json_decref(all);
     return absent;
 }
 
-json_t *subject_absent_at(const struct subject_site *site, const char *path)
+const struct dr_set *subject_absent_at(const struct subject_site *site, const char *path)
 {
     const struct dr_subject_lookup *l = site != NULL ? subject_key_lookup(site) : NULL;
-    return l != NULL && strcasecmp(l->term[0].field, path) == 0 ? site->absent : NULL;
+    return l != NULL && strcasecmp(l->term[0].field, path) == 0 ? &site->absent : NULL;
 }
 
 /* ---- items that have both a person's key and an identity ---- */
@@ -305,18 +305,16 @@ static void each_tie(struct resolver *r, const struct subject_site *people,
                      struct subject_site *site, const char *field, tie_visit visit)
 {
     struct subject_search *s = r->search;
-    const char *id;
-    json_t *row;
     subject_site_read(s, site);
-    json_object_foreach(site->seen, id, row)
-    {
+    for (size_t n = 0; n < site->seen.ids.count; n++) {
+        const json_t *row = json_array_get(site->seen.rows, n);
         DR_AUTO(json) json_t *keys = json_array();
         subject_extract(s, row, field, keys);
         json_t *key = json_array_get(keys, 0);
         key = key != NULL && !subject_is_placeholder(json_string_value(key)) ? key : NULL;
         visit_row(r, site, (struct tie){.people = people, .row = row, .key = key}, visit);
     }
-    subject_site_clear(s, site);
+    subject_site_clear(site);
 }
 
 /* A replay has the keys on record, and an address may be a newcomer's by now. */
@@ -602,7 +600,7 @@ static void begin(struct resolver *r)
                      r->is_refused[i] ? json_object() : json_copy(json_array_get(r->led, i)));
     }
     for (size_t i = 0; i < s->map->place_count; i++) {
-        subject_site_clear(s, s->site[i]);
+        subject_site_clear(s->site[i]);
         if (s->site[i]->is_person) {
             memset(s->site[i]->own, 0, count * sizeof(size_t));
         }

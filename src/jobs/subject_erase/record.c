@@ -74,19 +74,17 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
 }
 
 /* A key that has found nothing may not be given out yet, and a replay would take its owner. */
-static void add_absent(struct recorder *r, json_t *absent, enum dr_subject_type type)
+static void add_absent(struct recorder *r, const struct dr_set *absent, enum dr_subject_type type)
 {
-    const char *key;
-    json_t *person, *keys = json_array();
-    json_object_foreach(absent, key, person)
-    {
-        const size_t n = (size_t)json_integer_value(person);
+    DR_AUTO(json) json_t *keys = json_array();
+    for (size_t i = 0, bytes = 0; absent != NULL && i < absent->count; i++) {
+        const char *key = dr_set_key(absent, i, &bytes);
+        const size_t n = dr_set_get(absent, key, bytes);
         if (r->search->is_found[n] && json_object_size(json_array_get(r->search->people, n)) > 0) {
             subject_push(r->search, keys, json_string(key));
         }
     }
     add_values(r, keys, "", type);
-    json_decref(keys);
 }
 
 /* The column of an archived item for a field of the map. */
@@ -512,11 +510,10 @@ static void add_traces(struct subject_search *s, const struct subject_site *site
     const json_t *distance = json_object_get(place, "distance");
     const bool is_direct =
         site->is_person || (distance != NULL && json_integer_value(distance) < SUBJECT_RANKS);
-    json_t *gives = json_copy(json_object_get(place, "gives")), *use;
-    const char *column;
-    json_object_foreach(site->traced, column, use)
-    {
-        if (is_direct || !json_is_true(use)) {
+    json_t *gives = json_copy(json_object_get(place, "gives"));
+    for (size_t n = 0, bytes = 0; n < site->traced.count; n++) {
+        const char *column = dr_set_key(&site->traced, n, &bytes);
+        if (is_direct || dr_set_get(&site->traced, column, bytes) != SUBJECT_TRACE_ADDRESS) {
             subject_put(s, gives, column,
                         json_sprintf("%s.%s", subject_record_name(s, site), column));
         }
@@ -529,7 +526,7 @@ void subject_record_traces(struct subject_search *s, json_t *record)
     const json_t *places = json_object_get(record, "places");
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        DR_AUTO(json) json_t *table = site->traced != NULL ? subject_record_table(site) : NULL;
+        DR_AUTO(json) json_t *table = site->traced.count > 0 ? subject_record_table(site) : NULL;
         for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
             json_t *place = json_array_get(places, k);
             if (json_equal(json_object_get(place, "table"), table) &&

@@ -175,24 +175,24 @@ static bool has_only_identities(const struct dr_subject_map *map, json_t *values
 /* One of somebody's identities, found by itself elsewhere, is not a further person. */
 static void take_people(struct subject_search *s, struct subject_erasure *e, const json_t *found)
 {
-    json_t *seen = json_object(), *value;
+    DR_AUTO(set) struct dr_set seen = {0};
+    json_t *value;
     const char *name;
     for (size_t n = 0, count = json_array_size(found); n < 2 * count; n++) {
         json_t *values = json_array_get(found, n < count ? n : n - count);
-        const size_t before = json_object_size(seen);
+        const size_t before = seen.count;
         if ((json_object_size(values) > 1) != (n < count) || !has_only_identities(e->map, values)) {
             continue;
         }
         json_object_foreach(values, name, value)
         {
-            subject_put(s, seen, dr_arena_printf(s->arena, "%s=%s", name, json_string_value(value)),
-                        json_true());
+            (void)dr_set_add_text(
+                &seen, dr_arena_printf(s->arena, "%s=%s", name, json_string_value(value)));
         }
-        if (n < count || json_object_size(seen) > before) {
+        if (n < count || seen.count > before) {
             subject_push(s, e->people, json_incref(values));
         }
     }
-    json_decref(seen);
 }
 
 static void take_found(struct subject_search *s, struct subject_erasure *e, const json_t *found)

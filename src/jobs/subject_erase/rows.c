@@ -44,7 +44,7 @@ struct query {
     struct output *output;
     size_t output_count, output_room;
     uint32_t whole_count; /* if not 0, all columns come first */
-    json_t *twins;        /* how often each row without a key has come */
+    struct dr_set twins;  /* how often each row without a key has come */
     struct dr_str text, id;
 };
 
@@ -150,10 +150,7 @@ static void make_id(struct query *q, const struct dr_value *value)
         dr_values_encode(&value[keys > 0 ? q->whole_count + i : i], 1, &q->id);
     }
     if (keys == 0) {
-        const json_int_t n = json_integer_value(json_object_getn(q->twins, q->id.data, q->id.len));
-        (void)subject_have(q->search, json_object_setn_new_nocheck(q->twins, q->id.data, q->id.len,
-                                                                   json_integer(n + 1)) == 0);
-        dr_str_addf(&q->id, "#%" JSON_INTEGER_FORMAT, n);
+        dr_str_addf(&q->id, "#%" PRIu64, (*dr_set_put(&q->twins, q->id.data, q->id.len))++);
     }
 }
 
@@ -258,23 +255,19 @@ static void add_path(struct query *q, const char *path, bool is_wanted)
 static void add_site_outputs(struct query *q, const struct subject_site *site)
 {
     const struct dr_subject_place *p = site->place;
-    const char *path;
-    json_t *ignored;
     for (uint32_t i = 0; site->root == site && i < p->lookup_count; i++) {
         for (uint32_t k = 0; k < p->lookup[i].term_count; k++) {
             add_path(q, p->lookup[i].term[k].field, false);
         }
     }
-    json_object_foreach(site->wanted, path, ignored)
-    {
-        add_path(q, path, true);
+    for (size_t i = 0; i < site->wanted.count; i++) {
+        add_path(q, dr_set_key(&site->wanted, i, NULL), true);
     }
-    json_object_foreach(site->traced, path, ignored)
-    {
-        add_path(q, path, false);
+    for (size_t i = 0; i < site->traced.count; i++) {
+        add_path(q, dr_set_key(&site->traced, i, NULL), false);
     }
-    for (size_t i = 0; i < json_array_size(site->names); i++) {
-        add_path(q, json_string_value(json_array_get(site->names, i)), false);
+    for (size_t i = 0; i < site->names.count; i++) {
+        add_path(q, dr_set_key(&site->names, i, NULL), false);
     }
     if (site->joined != NULL) {
         add_path(q, site->joined, false);
@@ -299,8 +292,8 @@ static void choose_outputs(struct query *q)
                 add_path(q, l->key->child_column[n], false);
             }
         }
-        for (size_t n = 0; l->table == t && n < json_array_size(l->personal); n++) {
-            add_path(q, json_string_value(json_array_get(l->personal, n)), false);
+        for (size_t n = 0; l->table == t && n < l->personal.count; n++) {
+            add_path(q, dr_set_key(&l->personal, n, NULL), false);
         }
     }
     for (size_t i = 0; i < s->site_count; i++) {
@@ -448,7 +441,6 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
     q->whole_count =
         (s->wants_items && q->site != NULL && q->site->take == NULL) || t->key.count == 0 ? shown
                                                                                           : 0;
-    q->twins = json_object();
     dr_cells_init(&q->cells, &q->archived);
     choose_outputs(q);
     for (size_t done = first; subject_ok(s) && done < json_array_size(tuples);) {
@@ -464,7 +456,7 @@ static void run_query(struct query *q, const json_t *tuples, size_t first)
         }
     }
     dr_cells_fini(&q->cells);
-    json_decref(q->twins);
+    dr_set_fini(&q->twins);
     dr_free(q->output);
     dr_str_fini(&q->text);
     dr_str_fini(&q->id);
@@ -516,7 +508,7 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
                             const char *const *column, uint32_t count)
 {
     json_t *tuples = json_array();
-    DR_AUTO(json) json_t *seen = json_object();
+    DR_AUTO(set) struct dr_set seen = {0};
     DR_AUTO(str) struct dr_str id = {0};
     for (size_t n = first; subject_ok(s) && n < json_array_size(site->rows); n++) {
         DR_AUTO(json) json_t *tuple = json_array();
@@ -528,9 +520,7 @@ json_t *subject_rows_tuples(struct subject_search *s, const struct subject_site 
                 dr_str_addf(&id, "%zu:%s", json_string_length(value), json_string_value(value));
             }
         }
-        if (subject_ok(s) && json_array_size(tuple) == count &&
-            json_object_get(seen, id.data) == NULL) {
-            subject_put(s, seen, id.data, json_true());
+        if (subject_ok(s) && json_array_size(tuple) == count && dr_set_add_text(&seen, id.data)) {
             subject_push(s, tuples, json_incref(tuple));
         }
     }

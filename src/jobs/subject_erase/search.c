@@ -71,10 +71,34 @@ void subject_put(struct subject_search *s, json_t *object, const char *key, json
 
 /* ---- sites ---- */
 
+void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes)
+{
+    struct subject_rowset *set = rowset;
+    set->rows = set->rows != NULL ? set->rows : json_array();
+    row = row != NULL ? row : json_null();
+    (void)(dr_set_add(&set->ids, id, bytes)
+               ? json_array_append(set->rows, row)
+               : json_array_set(set->rows, dr_set_find(&set->ids, id, bytes), row));
+}
+
+void subject_rowset_fini(struct subject_rowset *set)
+{
+    dr_set_fini(&set->ids);
+    json_decref(set->rows);
+    set->rows = NULL;
+}
+
+void subject_site_want(struct subject_site *site, const char *path, const char *where)
+{
+    (void)dr_set_add_text(&site->wanted, path);
+    site->wanted_by = dr_realloc(site->wanted_by, site->wanted.count * sizeof where);
+    site->wanted_by[dr_set_find(&site->wanted, path, strlen(path))] = where;
+}
+
 static void init_items(struct subject_site *site)
 {
-    site->seen = json_object();
-    site->avoided = json_object();
+    site->seen = (struct subject_rowset){0};
+    site->avoided = (struct dr_set){0};
     site->rows = json_array();
     site->keys = json_array();
     site->items = json_array();
@@ -93,18 +117,17 @@ static void fini_items(struct subject_site *site)
         json_decref(site->values[i].people);
         json_decref(site->values[i].starts);
     }
-    json_decref(site->seen);
-    json_decref(site->avoided);
+    subject_rowset_fini(&site->seen);
+    dr_set_fini(&site->avoided);
     json_decref(site->rows);
     json_decref(site->keys);
     json_decref(site->items);
 }
 
-void subject_site_clear(struct subject_search *s, struct subject_site *site)
+void subject_site_clear(struct subject_site *site)
 {
     fini_items(site);
     init_items(site);
-    (void)subject_have(s, site->seen != NULL);
 }
 
 static struct dr_set *create_set(struct subject_search *s)
@@ -128,11 +151,9 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
                                   .name = p->name,
                                   .action = p->action,
                                   .reason = p->reason,
-                                  .wanted = json_object(),
                                   .spellings = json_object(),
                                   .blind_paths = create_set(s),
-                                  .claimed = json_object(),
-                                  .withheld = json_object()};
+                                  .withheld = create_set(s)};
     init_items(site);
     s->site[s->site_count++] = site;
     return site;
@@ -141,17 +162,20 @@ struct subject_site *subject_site_add(struct subject_search *s, const struct dr_
 bool subject_site_see(struct subject_search *s, struct subject_site *site, const void *id,
                       size_t bytes, json_t *row)
 {
-    const bool is_withheld = json_object_getn(site->withheld, id, bytes) != NULL;
+    const bool is_withheld = dr_set_has(site->withheld, id, bytes);
     if (site->take != NULL) {
         site->take(site->take_arg, row, id, bytes);
     }
-    if (site->take != NULL || json_object_getn(site->seen, id, bytes) != NULL) {
+    if (site->take != NULL || dr_set_has(&site->seen.ids, id, bytes)) {
         return false;
     }
-    site->count += !is_withheld;
-    return subject_have(s, json_object_setn_nocheck(is_withheld ? site->avoided : site->seen, id,
-                                                    bytes, row != NULL ? row : json_true()) == 0) &&
-           !is_withheld;
+    if (is_withheld) {
+        (void)dr_set_add(&site->avoided, id, bytes);
+        return false;
+    }
+    site->count++;
+    subject_rowset_add(&site->seen, row, id, bytes);
+    return subject_ok(s);
 }
 
 void subject_site_stand_in(struct subject_search *s, const struct subject_site *site,
@@ -174,18 +198,18 @@ void subject_site_stand_in(struct subject_search *s, const struct subject_site *
     dr_free(copy.values);
 }
 
-static void avoid(void *site, json_t *row, const char *id, size_t bytes)
+void subject_note_id(void *set, json_t *row, const char *id, size_t bytes)
 {
-    (void)json_object_setn_nocheck(((struct subject_site *)site)->avoided, id, bytes, json_true());
+    (void)dr_set_add(set, id, bytes);
 }
 
 void subject_site_read(struct subject_search *s, struct subject_site *site)
 {
     if (subject_values_make(s, site)) {
-        subject_site_stand_in(s, site, site->place, NULL, avoid, site);
+        subject_site_stand_in(s, site, site->place, NULL, subject_note_id, &site->avoided);
     }
     (site->table != NULL ? subject_rows_read : subject_items_read)(s, site);
-    site->looked_up = json_object_size(site->seen);
+    site->looked_up = site->seen.ids.count;
 }
 
 bool subject_site_starts_at_identity(const struct subject_site *site)
@@ -215,8 +239,8 @@ static void want_values(struct subject_search *s, const struct dr_subject_lookup
     for (uint32_t t = 0; l->source != NULL && t < l->term_count; t++) {
         for (uint32_t i = 0; i < l->term[t].piece_count; i++) {
             if (l->term[t].piece[i].is_reference) {
-                subject_put(s, s->site[l->source->index]->wanted, l->term[t].piece[i].text,
-                            json_string(l->term[t].where));
+                subject_site_want(s->site[l->source->index], l->term[t].piece[i].text,
+                                  l->term[t].where);
             }
         }
     }
@@ -238,7 +262,7 @@ static void add_place(struct subject_search *s, const struct dr_subject_place *p
                         ? DR_SUBJECT_SHARED_KEEP
                         : p->sharing;
     site->values = memset(values, 0, bytes);
-    subject_site_clear(s, site);
+    subject_site_clear(site);
     for (uint32_t i = 0; i < p->lookup_count; i++) {
         want_values(s, &p->lookup[i]);
     }
@@ -304,7 +328,7 @@ static void read_places(struct subject_search *s)
 static void forget_pass(struct subject_search *s)
 {
     for (size_t i = 0; i < s->site_count; i++) {
-        subject_site_clear(s, s->site[i]);
+        subject_site_clear(s->site[i]);
     }
     for (size_t i = 0; i < s->link_count; i++) {
         s->link[i]->followed = 0;
@@ -318,7 +342,7 @@ bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_tabl
     for (size_t i = 0; t != NULL && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
         if (site->table == t && site->action == DR_SUBJECT_DELETE &&
-            json_object_getn(site->seen, id, bytes) != NULL) {
+            dr_set_has(&site->seen.ids, id, bytes)) {
             return true;
         }
     }
@@ -327,13 +351,10 @@ bool subject_is_deleted(const struct subject_search *s, const struct dr_sql_tabl
 
 static void count_shared(const struct subject_search *s, struct subject_site *site)
 {
-    const char *id;
-    size_t bytes;
-    json_t *ignored;
     site->shared = 0;
-    json_object_keylen_foreach(site->avoided, id, bytes, ignored)
-    {
-        site->shared += json_object_getn(site->seen, id, bytes) == NULL &&
+    for (size_t n = 0, bytes = 0; n < site->avoided.count; n++) {
+        const char *id = dr_set_key(&site->avoided, n, &bytes);
+        site->shared += !dr_set_has(&site->seen.ids, id, bytes) &&
                         !subject_is_deleted(s, site->table, id, bytes);
     }
 }
@@ -366,7 +387,6 @@ void subject_search_run(struct subject_search *s)
     s->left_copies = json_array();
     s->shared_values = json_object();
     s->usable = json_object();
-    s->touched = json_object();
     s->is_found = dr_calloc(json_array_size(s->people) + 1, sizeof *s->is_found);
     if (!subject_ok(s)) {
         return;
@@ -393,9 +413,9 @@ void subject_search_repeat(struct subject_search *s)
     s->warnings = dr_warnings_create(s->arena);
     dr_warnings_add_all(s->warnings, s->lasting_warnings);
     for (size_t i = 0; i < s->site_count; i++) { /* an owner may turn out to be one of the people */
-        (void)json_object_clear(s->site[i]->withheld);
+        dr_set_fini(s->site[i]->withheld);
     }
-    (void)json_object_clear(s->touched);
+    dr_set_fini(&s->touched);
     (void)json_array_clear(s->unsearched);
     forget_pass(s);
     run_passes(s);
@@ -406,23 +426,24 @@ void subject_search_fini(struct subject_search *s)
     for (size_t i = 0; i < s->site_count; i++) {
         struct subject_site *site = s->site[i];
         fini_items(site);
-        json_decref(site->names);
-        json_decref(site->wanted);
+        dr_set_fini(&site->names);
+        dr_set_fini(&site->wanted);
         json_decref(site->spellings);
         dr_set_fini(site->blind_paths);
-        json_decref(site->traced);
+        dr_set_fini(&site->traced);
         json_decref(site->asked);
-        json_decref(site->absent);
+        dr_set_fini(&site->absent);
         dr_free(site->own);
-        json_decref(site->claimed);
-        json_decref(site->withheld);
+        dr_free(site->wanted_by);
+        dr_set_fini(&site->claimed);
+        dr_set_fini(site->withheld);
     }
     for (size_t i = 0; i < s->link_count; i++) {
-        json_decref(s->link[i]->personal);
+        dr_set_fini(&s->link[i]->personal);
     }
     for (size_t i = 0; i < s->table_count; i++) {
         dr_sql_table_destroy(s->table[i].table);
-        json_decref(s->table[i].strangers);
+        subject_rowset_fini(&s->table[i].strangers);
     }
     json_decref(s->left_parents);
     json_decref(s->unsearched);
@@ -432,7 +453,7 @@ void subject_search_fini(struct subject_search *s)
     json_decref(s->completed);
     json_decref(s->shared_values);
     json_decref(s->usable);
-    json_decref(s->touched);
+    dr_set_fini(&s->touched);
     dr_free(s->is_found);
     dr_arena_destroy(s->arena);
     *s = (struct subject_search){0};

@@ -28,6 +28,14 @@ struct subject_values {
 
 typedef void (*subject_take)(void *arg, json_t *row, const char *id, size_t bytes);
 
+struct subject_rowset { /* zeroed, it is empty */
+    struct dr_set ids;
+    json_t *rows; /* by the index of an id; null where only the id was read */
+};
+
+/* Why traces.c needs a column. The last column of a foreign key adds that key's index. */
+enum { SUBJECT_TRACE_KEY_PART, SUBJECT_TRACE_ADDRESS, SUBJECT_TRACE_KEY };
+
 /* A place of the map, or a child table that the map does not list. */
 struct subject_site {
     const struct dr_subject_place *place; /* of an unlisted table, its root's */
@@ -43,22 +51,23 @@ struct subject_site {
     /* For each lookup. Keys, patterns and prefixes are gathered in the first of their kind. */
     struct subject_values *values;
 
-    json_t *asked;  /* a person's site: the tuples of each lookup that compares its key, from the
-                       request */
-    size_t *own;    /* a person's site: for each person, the number of their item from 1, or 0 */
-    json_t *absent; /* a person's site: {KEY: POSITION} of requested keys that no item has */
-    const char *joined; /* a person's site whose keys may be given out again: the column with the
-                           time of a row's creation, or NULL */
-    json_t *names;      /* the fields with the name of its person, or else of a guest; or NULL */
-    json_t *wanted;     /* as keys: the paths that other places take values from */
-    json_t *traced;     /* as keys: the columns that traces.c needs; or NULL */
-    json_t *seen;       /* the items that were read by their ids: the row, or else true */
-    json_t *claimed;  /* as keys: the ids of rows that count as the people's before they are read */
-    json_t *withheld; /* as keys: the ids of rows that all passes leave out */
-    json_t *avoided;  /* as keys: the ids of items that this pass has left out */
-    json_t *rows;     /* the items that were read, as far as they are needed */
-    json_t *keys;     /* their keys, as a job lists them */
-    json_t *items;    /* the whole items, for an export */
+    json_t *asked; /* a person's site: the tuples of each lookup that compares its key, from the
+                      request */
+    size_t *own;   /* a person's site: for each person, the number of their item from 1, or 0 */
+    struct dr_set absent; /* requested keys that no item has, each with its person's position */
+    const char *joined;   /* a person's site whose keys may be given out again: the column with the
+                             time of a row's creation, or NULL */
+    struct dr_set names;  /* the fields with the name of its person, or else of a guest */
+    struct dr_set wanted; /* the paths that other places take values from */
+    const char **wanted_by;     /* for each of those, its line in the map */
+    struct dr_set traced;       /* the columns that traces.c needs, each with a SUBJECT_TRACE_* */
+    struct subject_rowset seen; /* the items that were read */
+    struct dr_set claimed;      /* ids that count as the people's before they are read */
+    struct dr_set *withheld;    /* ids that all passes leave out; stand-ins add to it too */
+    struct dr_set avoided;      /* ids that this pass has left out */
+    json_t *rows;               /* the items that were read, as far as they are needed */
+    json_t *keys;               /* their keys, as a job lists them */
+    json_t *items;              /* the whole items, for an export */
     json_t *spellings;          /* see dr_subject_selection */
     struct dr_set *blind_paths; /* spellings that may be in use but cannot be searched */
     uint64_t count, held;
@@ -107,20 +116,20 @@ struct subject_link {
     const struct dr_sql_foreign_key *key;
     bool is_declared;
     enum subject_rule rule;
-    bool is_mention;  /* it only names the parent in somebody else's row; `child` is NULL */
-    bool is_unclear;  /* a guessed mention; once it has rows, a map with owners must decide */
-    bool is_repeated; /* another partition of the table has the same key */
-    size_t followed;  /* rows of the parent */
-    json_t *personal; /* of a mention: the columns that seem to describe the person; or NULL */
+    bool is_mention;        /* it only names the parent in somebody else's row; `child` is NULL */
+    bool is_unclear;        /* a guessed mention; once it has rows, a map with owners must decide */
+    bool is_repeated;       /* another partition of the table has the same key */
+    size_t followed;        /* rows of the parent */
+    struct dr_set personal; /* of a mention: the columns that seem to describe the person */
     struct subject_weight weight;
 };
 
 struct subject_table {
     const char *url;
     struct dr_sqldb *db;
-    struct dr_sql_table *table; /* NULL in the entry that owns `db` */
-    json_t *strangers;          /* {ID: ROW}: rows of others that the request touches; or NULL */
-    bool is_followed;           /* the references to it are listed */
+    struct dr_sql_table *table;      /* NULL in the entry that owns `db` */
+    struct subject_rowset strangers; /* rows of others that the request touches */
+    bool is_followed;                /* the references to it are listed */
 };
 
 struct subject_search {
@@ -160,7 +169,7 @@ struct subject_search {
     json_t *completed;     /* what `people` points to, if it is not the caller's list */
     json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
     json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
-    json_t *touched;       /* as keys: the people who are counted in `others` */
+    struct dr_set touched; /* the people who are counted in `others` */
 };
 
 static inline bool subject_ok(const struct subject_search *s)
@@ -191,6 +200,10 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
 /* Both take the reference of `value`. */
 void subject_push(struct subject_search *s, json_t *list, json_t *value);
 void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);
+void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes); /* or replaces */
+void subject_note_id(void *set, json_t *row, const char *id, size_t bytes);       /* in a dr_set */
+void subject_rowset_fini(struct subject_rowset *set);
+void subject_site_want(struct subject_site *site, const char *path, const char *where);
 /* NULL after a failure. */
 struct subject_site *subject_site_add(struct subject_search *s, const struct dr_subject_place *p);
 /* False if the site has the item already, or must leave it out. `row` may be NULL. */
@@ -201,7 +214,7 @@ void subject_site_stand_in(struct subject_search *s, const struct subject_site *
                            const struct dr_subject_place *p, const json_t *given, subject_take take,
                            void *arg);
 /* Forgets what was read. */
-void subject_site_clear(struct subject_search *s, struct subject_site *site);
+void subject_site_clear(struct subject_site *site);
 /* Reads the items of a root's lookups, without its children. */
 void subject_site_read(struct subject_search *s, struct subject_site *site);
 bool subject_site_starts_at_identity(const struct subject_site *site);
@@ -251,10 +264,10 @@ void subject_people_resolve(struct subject_search *s);
 const struct dr_subject_term *subject_identity_term(const struct dr_subject_lookup *l);
 /* The lookup that compares the key of a person's site with an identity, or NULL. */
 const struct dr_subject_lookup *subject_key_lookup(const struct subject_site *site);
-/* {KEY: POSITION} of the requested keys that no live item of the site has. Release it. */
-json_t *subject_find_absent(struct subject_search *s, const struct subject_site *site);
+/* The requested keys that no live item of the site has, as in site->absent. Release it. */
+struct dr_set subject_find_absent(struct subject_search *s, const struct subject_site *site);
 /* site->absent if `path` is the site's key, or else NULL. Accepts NULL for `site`. */
-json_t *subject_absent_at(const struct subject_site *site, const char *path);
+const struct dr_set *subject_absent_at(const struct subject_site *site, const char *path);
 /* The field in which the items of a root have the key of an item of `people`, or NULL. */
 const char *subject_account_field(const struct subject_search *s, const struct subject_site *site,
                                   const struct subject_site *people);
@@ -382,8 +395,8 @@ void subject_rows_with(struct subject_search *s, const struct dr_sql_table *t, c
  * it. False for another job, and after any failure. */
 bool subject_rows_are_gone(const json_t *job);
 /* The ids of the rows that go even if they are shared: their table is plainly deleted, and so is a
- * row that they refer to. An object; release it. */
-json_t *subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
+ * row that they refer to. Release it. */
+struct dr_set subject_links_dependents(struct subject_search *s, const struct dr_sql_table *t);
 /* Refuses if rows that nobody erases would keep a row from being deleted. */
 void subject_links_check(struct subject_search *s);
 /* The different values of some columns in the rows that were read, from row `first` on. */

@@ -15,9 +15,8 @@ bool subject_is_placeholder(const char *text)
 
 static bool has_item(const struct subject_site *site, const char *id, size_t bytes)
 {
-    return !site->is_mention && json_object_getn(site->withheld, id, bytes) == NULL &&
-           (json_object_getn(site->seen, id, bytes) != NULL ||
-            json_object_getn(site->claimed, id, bytes) != NULL);
+    return !site->is_mention && !dr_set_has(site->withheld, id, bytes) &&
+           (dr_set_has(&site->seen.ids, id, bytes) || dr_set_has(&site->claimed, id, bytes));
 }
 
 bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t, const char *id,
@@ -34,40 +33,29 @@ bool subject_is_own(const struct subject_search *s, const struct dr_sql_table *t
 void subject_note_stranger(struct subject_search *s, const struct dr_sql_table *t, json_t *row,
                            const char *id, size_t bytes)
 {
-    struct subject_table *entry = &s->table[subject_table_index(s, t)];
-    json_t *rows = entry->strangers = entry->strangers != NULL ? entry->strangers : json_object();
-    if (json_object_size(rows) < STRANGERS_MAX) {
-        (void)subject_have(s, json_object_setn_nocheck(rows, id, bytes, row) == 0);
+    struct subject_rowset *rows = &s->table[subject_table_index(s, t)].strangers;
+    if (rows->ids.count < STRANGERS_MAX) {
+        subject_rowset_add(rows, row, id, bytes);
     }
-}
-
-static bool claim(struct subject_search *s, struct subject_site *site, json_t *strangers)
-{
-    const size_t count = json_object_size(site->claimed);
-    const char *id;
-    size_t bytes;
-    json_t *ignored;
-    json_object_keylen_foreach(site->is_mention ? NULL : strangers, id, bytes, ignored)
-    {
-        if (json_object_getn(site->seen, id, bytes) != NULL) {
-            (void)subject_have(s, json_object_setn_nocheck(site->claimed, id, bytes, json_true()) ==
-                                      0);
-        }
-    }
-    return json_object_size(site->claimed) > count;
 }
 
 bool subject_claim_strangers(struct subject_search *s)
 {
     bool is_any = false;
     for (size_t i = 0; i < s->site_count; i++) {
-        const struct dr_sql_table *t = s->site[i]->table;
-        is_any =
-            (t != NULL && claim(s, s->site[i], s->table[subject_table_index(s, t)].strangers)) ||
-            is_any;
+        struct subject_site *site = s->site[i];
+        const struct dr_set *ids =
+            site->table != NULL && !site->is_mention
+                ? &s->table[subject_table_index(s, site->table)].strangers.ids
+                : NULL;
+        for (size_t n = 0, bytes = 0; ids != NULL && n < ids->count; n++) {
+            const char *id = dr_set_key(ids, n, &bytes);
+            is_any |=
+                dr_set_has(&site->seen.ids, id, bytes) && dr_set_add(&site->claimed, id, bytes);
+        }
     }
     for (size_t i = 0; is_any && i < s->table_count; i++) {
-        (void)json_object_clear(s->table[i].strangers);
+        subject_rowset_fini(&s->table[i].strangers);
     }
     return is_any;
 }

@@ -31,7 +31,7 @@ struct preparer {
     struct subject_erasure *erasure;
     struct subject_search *search;
     const struct dr_context *context;
-    json_t *warnings; /* as keys */
+    struct dr_set warned;
     struct subject_archives archives;
     bool *is_on_record;      /* see subject_search */
     struct history *history; /* of each person */
@@ -42,8 +42,7 @@ struct preparer {
 /* Each sentence about a whole job is passed on once, with the first place that has it. */
 static void warn(struct preparer *p, const struct subject_site *site, const struct dr_warning *w)
 {
-    if (w->collection == NULL && json_object_get(p->warnings, w->text) == NULL) {
-        subject_put(p->search, p->warnings, w->text, json_true());
+    if (w->collection == NULL && dr_set_add_text(&p->warned, w->text)) {
         dr_warn(p->search->warnings, w->code, "%s: %s", site->name, w->text);
     }
 }
@@ -118,7 +117,7 @@ static uint64_t preview(struct preparer *p, struct subject_site *site, json_t *j
 
 static bool gives_values(const struct subject_search *s, const struct subject_site *site)
 {
-    bool is_source = json_object_size(site->wanted) > 0;
+    bool is_source = site->wanted.count > 0;
     for (size_t i = 0; !is_source && i < s->link_count; i++) {
         is_source = s->link[i]->parent == site && s->link[i]->child != NULL;
     }
@@ -299,9 +298,7 @@ static void add_all_steps(struct preparer *p)
 /* The rows of the site that the job of a later root deletes too. Held rows are in no estimate. */
 static uint64_t count_overlap(const struct subject_search *s, const struct subject_site *site)
 {
-    json_t *both = json_object(), *ignored;
-    const char *id;
-    size_t bytes;
+    DR_AUTO(set) struct dr_set both = {0};
     for (size_t i = 0;
          site->table != NULL && site->action == DR_SUBJECT_DELETE && i < s->site_count; i++) {
         const struct subject_site *other = s->site[i];
@@ -309,16 +306,14 @@ static uint64_t count_overlap(const struct subject_search *s, const struct subje
             other->root->index <= site->root->index || site->held + other->held > 0) {
             continue;
         }
-        json_object_keylen_foreach(other->seen, id, bytes, ignored)
-        {
-            if (json_object_getn(site->seen, id, bytes) != NULL) {
-                (void)json_object_setn_nocheck(both, id, bytes, json_true());
+        for (size_t n = 0, bytes = 0; n < other->seen.ids.count; n++) {
+            const char *id = dr_set_key(&other->seen.ids, n, &bytes);
+            if (dr_set_has(&site->seen.ids, id, bytes)) {
+                (void)dr_set_add(&both, id, bytes);
             }
         }
     }
-    const uint64_t count = json_object_size(both);
-    json_decref(both);
-    return count;
+    return both.count;
 }
 
 /* Each job was planned as if it ran alone. */
@@ -597,7 +592,6 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
                          .erasure = e,
                          .search = s,
                          .context = context,
-                         .warnings = json_object(),
                          .is_on_record = dr_calloc(json_array_size(e->people) + 1, sizeof(bool)),
                          .history = dr_calloc(json_array_size(e->people) + 1, sizeof *p.history)};
     dr_sqldb_spare_use(true);
@@ -610,7 +604,7 @@ enum dr_code subject_erasure_prepare(struct dr_request *r, const struct dr_conte
     dr_free(p.is_on_record);
     dr_free(p.history);
     subject_archives_fini(s, &p.archives);
-    json_decref(p.warnings);
+    dr_set_fini(&p.warned);
     if (!subject_ok(s) && err != NULL) {
         *err = s->err;
     }

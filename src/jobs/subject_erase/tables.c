@@ -120,9 +120,9 @@ static void check_columns(struct subject_search *s, const struct subject_site *s
                         subject_column_of(site->table, t->field) != NULL);
         }
     }
-    json_object_foreach(site->wanted, name, value)
-    {
-        need_column(s, site->table, json_string_value(value), name,
+    for (size_t i = 0; i < site->wanted.count; i++) {
+        name = dr_set_key(&site->wanted, i, NULL);
+        need_column(s, site->table, site->wanted_by[i], name,
                     subject_column_of(site->table, name) != NULL);
     }
     json_object_foreach((json_t *)p->mask, name, value)

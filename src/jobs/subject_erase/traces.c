@@ -111,14 +111,11 @@ static void need_rows(const struct subject_search *s, struct subject_site *site)
     }
 }
 
-/* Takes `use`: true for an address, a foreign key's index for its last column, and else null. */
 static void trace(struct subject_search *s, struct subject_site *site, const char *column,
-                  json_t *use)
+                  uint64_t use)
 {
-    site->traced = site->traced != NULL ? site->traced : json_object();
-    if (!json_is_null(use) || json_object_get(site->traced, column) == NULL) {
-        subject_put(s, site->traced, column, use);
-    }
+    uint64_t *known = dr_set_put(&site->traced, column, strlen(column));
+    *known = use != SUBJECT_TRACE_KEY_PART ? use : *known;
     need_rows(s, site);
 }
 
@@ -128,7 +125,7 @@ static void choose_columns(struct subject_search *s, struct subject_site *site)
     for (uint32_t i = 0; i < t->column_count; i++) {
         if (t->column[i].logical == DR_LOGICAL_TEXT &&
             dr_guess_is_own_address(t->listed_name, t->column[i].name, site->is_person)) {
-            trace(s, site, t->column[i].name, json_true());
+            trace(s, site, t->column[i].name, SUBJECT_TRACE_ADDRESS);
         }
     }
     for (uint32_t i = 0; subject_ok(s) && i < t->foreign_key_count; i++) {
@@ -136,7 +133,7 @@ static void choose_columns(struct subject_search *s, struct subject_site *site)
         const bool is_traced = leaves_map(s, site, k) && has_personal_parent(s, site, k);
         for (uint32_t n = 0; is_traced && n < k->columns.count; n++) {
             trace(s, site, k->child_column[n],
-                  n + 1 == k->columns.count ? json_integer(i) : json_null());
+                  n + 1 == k->columns.count ? SUBJECT_TRACE_KEY + i : SUBJECT_TRACE_KEY_PART);
         }
     }
 }
@@ -153,11 +150,10 @@ static void choose_personal(struct subject_search *s, struct subject_link *l)
         return;
     }
     DR_AUTO(json) json_t *columns = dr_outline_columns(t);
-    l->personal = json_array();
     for (uint32_t i = 0; subject_have(s, columns != NULL) && i < json_array_size(columns); i++) {
         if (dr_guess_is_personal(t->listed_name, json_array_get(columns, i)) &&
             !subject_is_excused(reasons, t->schema, t->listed_name, t->column[i].name)) {
-            subject_push(s, l->personal, json_string(t->column[i].name));
+            (void)dr_set_add_text(&l->personal, t->column[i].name);
         }
     }
 }
@@ -202,7 +198,7 @@ static void drop_others(void *arg, json_t *row, const char *id, size_t bytes)
 {
     const struct sieve *v = arg;
     if (v->site->table != NULL ? subject_is_own(v->search, v->site->table, id, bytes)
-                               : json_object_getn(v->site->seen, id, bytes) != NULL) {
+                               : dr_set_has(&v->site->seen.ids, id, bytes)) {
         return;
     }
     json_t *theirs = json_object(), *ignored;
@@ -226,10 +222,11 @@ static json_t *recall(struct subject_search *s, const struct subject_site *site,
 
 /* ---- parents ---- */
 
-static const struct dr_sql_foreign_key *traced_key(const struct subject_site *site,
-                                                   const json_t *use)
+static const struct dr_sql_foreign_key *traced_key(const struct subject_site *site, size_t n)
 {
-    return json_is_integer(use) ? &site->table->foreign_key[json_integer_value(use)] : NULL;
+    const char *name = dr_set_key(&site->traced, n, NULL);
+    const uint64_t use = dr_set_get(&site->traced, name, strlen(name));
+    return use >= SUBJECT_TRACE_KEY ? &site->table->foreign_key[use - SUBJECT_TRACE_KEY] : NULL;
 }
 
 /* A shop's address may have millions of orders, so each round reads only a few rows of others. If
@@ -261,10 +258,9 @@ static void drop_shared(struct subject_search *s, const struct subject_site *sit
 static json_t *find_parents(struct subject_search *s, const struct subject_site *site,
                             const struct dr_sql_foreign_key *k)
 {
-    json_t *values = json_object(), *use;
-    const char *name;
+    json_t *values = json_object();
     for (size_t i = 0; i < s->site_count; i++) {
-        const json_t *rows = s->site[i]->table == site->table && s->site[i]->traced != NULL
+        const json_t *rows = s->site[i]->table == site->table && s->site[i]->traced.count > 0
                                  ? s->site[i]->rows
                                  : NULL;
         if (json_array_size(rows) > 0 && i < site->index) {
@@ -281,9 +277,8 @@ static json_t *find_parents(struct subject_search *s, const struct subject_site 
         const struct subject_site *asked = s->site[i];
         const bool is_asked = asked == site || (asked->is_person && asked->db == site->db &&
                                                 asked->table != site->table);
-        json_object_foreach(is_asked ? asked->traced : NULL, name, use)
-        {
-            const struct dr_sql_foreign_key *other = traced_key(asked, use);
+        for (size_t n = 0; is_asked && n < asked->traced.count; n++) {
+            const struct dr_sql_foreign_key *other = traced_key(asked, n);
             if (other != NULL && leads_to(asked->table, other, k->parent_schema, k->parent_table) &&
                 (other != k ||
                  !subject_is_unique(site->table, k->child_column, k->columns.count))) {
@@ -326,8 +321,8 @@ struct mentions {
 static void count_personal(void *arg, json_t *row, const char *id, size_t bytes)
 {
     struct mentions *m = arg;
-    for (size_t i = 0; i < json_array_size(m->link->personal); i++) {
-        const char *name = json_string_value(json_array_get(m->link->personal, i));
+    for (size_t i = 0; i < m->link->personal.count; i++) {
+        const char *name = dr_set_key(&m->link->personal, i, NULL);
         if (json_string_length(json_object_get(row, name)) > 0 &&
             !subject_is_own(m->search, m->link->table, id, bytes)) {
             m->column = name;
@@ -360,6 +355,11 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
 
 /* ---- addresses ---- */
 
+static bool has_addresses(const struct subject_site *site, const char *column)
+{
+    return dr_set_get(&site->traced, column, strlen(column)) == SUBJECT_TRACE_ADDRESS;
+}
+
 static void add_address(struct subject_search *s, const char *text)
 {
     DR_AUTO(str) struct dr_str folded = {0};
@@ -374,15 +374,13 @@ static void add_address(struct subject_search *s, const char *text)
 static void add_addresses(struct subject_search *s, const struct subject_site *site,
                           const char *field, const json_t *keys)
 {
-    const char *name;
-    json_t *use;
-    json_object_foreach(site->traced, name, use)
-    {
-        const json_t *archived = json_is_true(use) ? recall(s, site, name) : NULL;
+    for (size_t n = 0; n < site->traced.count; n++) {
+        const char *name = dr_set_key(&site->traced, n, NULL);
+        const json_t *archived = has_addresses(site, name) ? recall(s, site, name) : NULL;
         for (size_t i = 0; i < json_array_size(archived); i++) {
             add_address(s, json_string_value(json_array_get(archived, i)));
         }
-        for (size_t i = 0; json_is_true(use) && i < json_array_size(site->rows); i++) {
+        for (size_t i = 0; has_addresses(site, name) && i < json_array_size(site->rows); i++) {
             const json_t *row = json_array_get(site->rows, i);
             const char *key = field != NULL ? dr_json_get_text(row, field) : NULL;
             if (field == NULL || (key != NULL && json_object_get(keys, key) != NULL)) {
@@ -395,14 +393,17 @@ static void add_addresses(struct subject_search *s, const struct subject_site *s
 static void add_addresses_of(struct subject_search *s, const struct subject_site *people)
 {
     const char *key = dr_or_empty(subject_key_of(people));
-    json_t *keys = people->absent != NULL ? json_copy(people->absent) : json_object();
+    DR_AUTO(json) json_t *keys = json_object();
+    for (size_t i = 0; i < people->absent.count; i++) {
+        subject_put(s, keys, dr_set_key(&people->absent, i, NULL), json_true());
+    }
     for (size_t i = 0; i < json_array_size(people->rows); i++) {
         subject_combine(s, json_array_get(people->rows, i), &key, 1, keys);
     }
     add_addresses(s, people, NULL, NULL);
     for (size_t i = 0; i < s->site_count; i++) {
         const char *field =
-            s->site[i]->traced != NULL ? subject_account_field(s, s->site[i], people) : NULL;
+            s->site[i]->traced.count > 0 ? subject_account_field(s, s->site[i], people) : NULL;
         if (field != NULL) {
             add_addresses(s, s->site[i], field, keys);
         }
@@ -415,7 +416,6 @@ static void add_addresses_of(struct subject_search *s, const struct subject_site
             add_addresses(s, l->child, l->key->child_column[0], keys);
         }
     }
-    json_decref(keys);
 }
 
 /* Drops the addresses that other people's items of the site have in the field, in any case. */
@@ -464,7 +464,7 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
     const struct dr_sql_table *t = site->table;
     for (uint32_t i = 0; t != NULL && i < t->column_count; i++) {
         const char *name = t->column[i].name;
-        if (site->traced != NULL && dr_json_get_flag(site->traced, name) &&
+        if (has_addresses(site, name) &&
             (site->is_person || dr_guess_is_further_address(t->listed_name, name))) {
             drop_taken_addresses(s, site, name);
         }
@@ -472,7 +472,7 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
         if (term != NULL && dr_outline_has_word(term->piece[0].text, "email mail") &&
-            !dr_json_get_flag(site->traced, term->field)) {
+            !has_addresses(site, term->field)) {
             drop_taken_addresses(s, site, term->field);
         }
     }
@@ -480,19 +480,17 @@ static void drop_accounts(struct subject_search *s, const struct subject_site *s
 
 void subject_traces_follow(struct subject_search *s)
 {
-    const char *name;
-    json_t *use;
     json_decref(s->left_parents);
     json_decref(s->other_addresses);
     s->left_parents = json_array();
     s->other_addresses = json_object();
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        json_object_foreach(site->traced, name, use)
-        {
-            if (traced_key(site, use) != NULL &&
+        for (size_t n = 0; n < site->traced.count; n++) {
+            const char *name = dr_set_key(&site->traced, n, NULL);
+            if (traced_key(site, n) != NULL &&
                 (json_array_size(site->rows) > 0 || recall(s, site, name) != NULL)) {
-                note_parents(s, site, traced_key(site, use));
+                note_parents(s, site, traced_key(site, n));
             }
         }
         if (site->is_person) {
@@ -500,7 +498,7 @@ void subject_traces_follow(struct subject_search *s)
         }
     }
     for (size_t i = 0; subject_ok(s) && i < s->link_count; i++) {
-        if (json_array_size(s->link[i]->personal) > 0) {
+        if (s->link[i]->personal.count > 0) {
             note_mentions(s, s->link[i]);
         }
     }

@@ -466,14 +466,12 @@ static bool add_recalled(struct maker *m, struct subject_site *source)
 
 static void add_absent(struct maker *m, const struct subject_site *source)
 {
-    json_t *absent =
+    const struct dr_set *absent =
         m->path_count == 1 && !m->site->is_person ? subject_absent_at(source, m->path[0]) : NULL;
-    const char *key;
-    json_t *person;
-    json_object_foreach(absent, key, person)
-    {
+    for (size_t i = 0, bytes = 0; absent != NULL && i < absent->count; i++) {
+        const char *key = dr_set_key(absent, i, &bytes);
         DR_AUTO(json) json_t *item = json_pack("{s:s}", m->path[0], key);
-        m->person = (long)json_integer_value(person);
+        m->person = (long)dr_set_get(absent, key, bytes);
         (void)(subject_have(m->search, item != NULL) && add_item(m, item));
     }
     m->person = -1;

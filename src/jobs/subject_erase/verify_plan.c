@@ -104,9 +104,8 @@ static void add_kinds(struct planner *p)
     }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        json_object_foreach(site->is_person ? site->wanted : NULL, path, ignored)
-        {
-            (void)add_kind(p, site, path);
+        for (size_t k = 0; site->is_person && k < site->wanted.count; k++) {
+            (void)add_kind(p, site, dr_set_key(&site->wanted, k, NULL));
         }
         for (uint32_t k = 0;
              site->table != NULL && !site->is_mention && k < site->table->column_count; k++) {
@@ -180,27 +179,24 @@ static void add_term(struct planner *p, const struct subject_site *site,
     }
 }
 
-/* Notes that `count` of the `items`, whose keys are their ids, stay in the table. */
-static void add_kept(struct planner *p, const struct dr_sql_table *t, json_t *items, uint64_t count,
-                     json_t *table)
+/* Notes that `count` of the `items` stay in the table. */
+static void add_kept(struct planner *p, const struct dr_sql_table *t, const struct dr_set *items,
+                     uint64_t count, json_t *table)
 {
     struct subject_search *s = p->search;
     if (count == 0) {
         return;
     }
-    json_t *columns = json_array(), *ids = member(s, table, "kept_ids"), *ignored;
-    const char *id;
-    size_t bytes;
+    json_t *columns = json_array(), *ids = member(s, table, "kept_ids");
     bool is_known = json_is_object(ids) && (t == NULL || t->key.count > 0) &&
-                    json_object_size(items) >= count &&
-                    p->kept_id_count + json_object_size(items) <= KEPT_IDS_MAX;
+                    items->count >= count && p->kept_id_count + items->count <= KEPT_IDS_MAX;
     for (uint32_t i = 0; t != NULL && i < t->key.count; i++) {
         const struct dr_sql_column *c = &t->column[t->key.at[i]];
         is_known = is_known && strcmp(c->read, c->quoted) == 0;
         dr_json_push(&columns, json_string(c->name));
     }
-    json_object_keylen_foreach(is_known ? items : NULL, id, bytes, ignored)
-    {
+    for (size_t n = 0, bytes = 0; is_known && n < items->count; n++) {
+        const char *id = dr_set_key(items, n, &bytes);
         dr_str_clear(&p->text);
         dr_json_write_hex(&p->text, id, bytes);
         subject_put(s, ids, dr_str_text(&p->text), json_true());
@@ -219,10 +215,10 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
     const struct dr_sql_table *t = site->table;
     const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
     json_t *table = member(s, member(s, databases, database), t ? t->listed_name : place->table);
-    add_kept(p, t, site->seen,
+    add_kept(p, t, &site->seen.ids,
              site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count,
              table);
-    add_kept(p, t, site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
+    add_kept(p, t, &site->avoided, site->sharing == DR_SUBJECT_SHARED_KEEP ? site->shared : 0,
              table);
     if (site->is_person && subject_key_of(site) != NULL) {
         subject_put(s, table, "key", json_string(subject_key_of(site)));
