@@ -56,9 +56,8 @@ static bool has_erased_table(const struct evidence *v, const struct dr_op *op)
     struct dr_rows *rows = NULL;
     bool has = dr_look_open_whole(v->queue, op, &rows, &ignored) != DR_OK;
     for (uint32_t i = 0; !has && i < dr_rows_table_count(rows); i++) {
-        for (size_t k = 0; k < json_array_size(v->marks->nearby); k++) {
-            has |= erasure_place_has_table(json_array_get(v->marks->nearby, k),
-                                           dr_rows_table_at(rows, i));
+        DR_EACH_PLACE (place, v->marks->nearby) {
+            has |= erasure_place_has_table(place, dr_rows_table_at(rows, i));
         }
     }
     dr_rows_close(rows);

@@ -27,15 +27,14 @@ static enum dr_code judge_row(const struct erasure_marks *m, struct erasure_item
                               bool *is_theirs_out, struct dr_err *err)
 {
     bool is_theirs = false, is_shared = false;
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        const char *path = json_object_iter_key(json_object_iter(json_object_get(place, "match")));
+    DR_EACH_PLACE (place, m->nearby) {
+        const struct erasure_field *first = erasure_first(place->match);
         if (erasure_item_fits(&item, m, place)) {
-            is_theirs = is_theirs || erasure_place_does(place, "delete");
+            is_theirs = is_theirs || place->action == ERASURE_DELETE;
             is_shared = is_shared || erasure_item_names_other(&item, m, place);
-        } else if (json_object_get(place, "table") != NULL && !erasure_place_does(place, "clear") &&
-                   erasure_place_has_table(place, item.row->table) && path != NULL &&
-                   erasure_item_has(&item, path)) {
+        } else if (place->table != NULL && place->action != ERASURE_CLEAR &&
+                   erasure_place_has_table(place, item.row->table) && first != NULL &&
+                   erasure_item_has(&item, first->path)) {
             is_shared = true;
         }
     }

@@ -13,11 +13,10 @@
 enum { ZONE_AHEAD_S_MAX = 14 * 3600 };
 
 /* An older archive may have reached the same database by another URL. */
-static void identify_stores(struct subject_search *s, json_t *known, const json_t *places)
+static void identify_stores(struct subject_search *s, json_t *known, struct erasure_place *places)
 {
-    for (size_t i = 0; subject_ok(s) && i < json_array_size(places); i++) {
-        json_t *place = json_array_get(places, i);
-        const char *url = dr_json_get_text(place, "store");
+    DR_EACH_PLACE (place, subject_ok(s) ? places : NULL) {
+        const char *url = place->store;
         struct dr_store_identity identity = {0};
         struct dr_store *store = NULL;
         struct dr_err ignored = {0};
@@ -27,7 +26,7 @@ static void identify_stores(struct subject_search *s, json_t *known, const json_
             subject_put(s, known, url, json_string_nocheck(is_known ? identity.database : ""));
             dr_store_close(store);
         }
-        subject_put(s, place, "database_id", json_incref(json_object_get(known, url)));
+        place->database_id = dr_json_get_text(known, url);
     }
 }
 
@@ -39,18 +38,13 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
         json_object_size(values) == 0) {
         return;
     }
-    json_t *columns = json_array();
-    for (uint32_t i = 0; i < count; i++) {
-        dr_json_push(&columns, json_string(path[i]));
+    struct erasure_place at = {.store = site->place->url,
+                               .table = subject_record_table(s, site),
+                               .columns = {.count = count, .name = (const char **)path}};
+    identify_stores(s, s->archives->databases, &at);
+    if (subject_ok(s)) {
+        s->rc = dr_recall_pick(s->archives->undoable, &at, is_shared, values, picked, &s->err);
     }
-    json_t *places = json_pack("[{s:s, s:o*, s:o}]", "store", site->place->url, "table",
-                               subject_record_table(site), "columns", columns);
-    identify_stores(s, s->archives->databases, places);
-    if (subject_have(s, places != NULL)) {
-        s->rc = dr_recall_pick(s->archives->undoable, json_array_get(places, 0), is_shared, values,
-                               picked, &s->err);
-    }
-    json_decref(places);
 }
 
 static void add_shared(struct subject_search *s, json_t *lists, const char *name, json_t *values)
@@ -61,15 +55,12 @@ static void add_shared(struct subject_search *s, json_t *lists, const char *name
     (void)subject_have(s, json_array_extend(json_object_get(lists, name), values) == 0);
 }
 
-static bool is_shareable(const json_t *places, const char *name)
+static bool is_shareable(const struct subject_search *s, const char *name)
 {
-    const char *column;
-    json_t *own;
     bool is_own_name = false;
-    for (size_t i = 0; i < json_array_size(places); i++) {
-        json_object_foreach(json_object_get(json_array_get(places, i), "shares"), column, own)
-        {
-            is_own_name |= strcmp(json_string_value(own), name) == 0;
+    DR_EACH_PLACE (place, s->recorded) {
+        DR_EACH_FIELD (f, place->shares) {
+            is_own_name |= strcmp(f->text, name) == 0;
         }
     }
     return is_own_name;
@@ -107,7 +98,7 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
             }
         }
         if (json_array_size(taken) > 0) {
-            const bool is_shared = is_shareable(json_object_get(record, "places"), name);
+            const bool is_shared = is_shareable(s, name);
             add_shared(s, json_object_get(record, is_shared ? "shared" : "reused"), name, taken);
             add_shared(s, is_shared ? a->shared : a->reused, name, taken);
             is_any = true;
@@ -118,8 +109,8 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
 
 /* Adds those of `ids` that no item of the place has to a->unowned. Returns whether there are any.
  */
-static bool add_unowned(struct subject_search *s, const json_t *place, const char *name,
-                        json_t *ids)
+static bool add_unowned(struct subject_search *s, const struct erasure_place *place,
+                        const char *name, json_t *ids)
 {
     json_t *list = json_array(), *ignored;
     const char *id;
@@ -128,8 +119,8 @@ static bool add_unowned(struct subject_search *s, const json_t *place, const cha
         subject_push(s, list, json_string_nocheck(id));
     }
     for (size_t i = 0; json_array_size(list) > 0 && i < s->map->place_count; i++) {
-        if (strcmp(s->site[i]->name, dr_json_get_text(place, "name")) == 0) {
-            subject_drop_taken(s, s->site[i], dr_json_get_text(place, "key"), list);
+        if (strcmp(s->site[i]->name, place->name) == 0) {
+            subject_drop_taken(s, s->site[i], place->key, list);
         }
     }
     const bool is_any =
@@ -146,13 +137,10 @@ static bool add_unowned(struct subject_search *s, const json_t *place, const cha
 static bool note_unowned(struct subject_search *s, struct subject_archives *a, json_t *record,
                          json_t *rivals)
 {
-    const json_t *places = json_object_get(record, "places");
     bool is_any = false;
-    for (size_t i = 0; i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i);
-        const char *key = dr_json_get_text(place, "key");
-        const char *name = dr_json_get_text(json_object_get(place, "gives"), key);
-        if (name != NULL && dr_json_get_flag(place, "person")) {
+    DR_EACH_PLACE (place, s->recorded) {
+        const char *name = erasure_text(place->gives, place->key);
+        if (name != NULL && place->is_person) {
             is_any |= add_unowned(s, place, name, json_object_get(rivals, name));
             subject_put(s, rivals, name, json_object());
         }
@@ -164,7 +152,7 @@ static bool note_unowned(struct subject_search *s, struct subject_archives *a, j
 json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a)
 {
     json_t *record = subject_ok(s) ? subject_record(s) : NULL;
-    identify_stores(s, a->databases, json_object_get(record, "places"));
+    identify_stores(s, a->databases, s->recorded);
     const char *name;
     json_t *values;
     json_object_foreach(a->shared, name, values)
@@ -244,7 +232,7 @@ static dr_wall_ms joined_at(const struct subject_site *site, const json_t *row)
 
 /* What was archived before a person's row was created is not theirs. */
 static void note_former(struct subject_search *s, const struct subject_site *site,
-                        const json_t *places, dr_wall_ms oldest)
+                        dr_wall_ms oldest)
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
     DR_AUTO(json) json_t *times = json_object();
@@ -255,10 +243,9 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
             subject_put(s, times, id, json_integer(joined_at(site, row) - 1));
         }
     }
-    for (size_t i = 0; json_object_size(times) > 0 && i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i);
-        const char *name = dr_json_get_text(json_object_get(place, "gives"), key);
-        if (name != NULL && strcmp(dr_json_get_text(place, "name"), site->name) == 0) {
+    DR_EACH_PLACE (place, json_object_size(times) > 0 ? s->recorded : NULL) {
+        const char *name = erasure_text(place->gives, key);
+        if (name != NULL && strcmp(place->name, site->name) == 0) {
             subject_put(s, s->archives->former, name, json_incref(times));
         }
     }
@@ -314,11 +301,11 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
                                 .live = json_object(),
                                 .shared = json_object()};
     s->archived_shared = r.shared;
-    subject_record_traces(s, record);
+    subject_record_traces(s);
     (void)note_unowned(s, a, record, r.rivals);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->joined != NULL) {
-            note_former(s, s->site[i], json_object_get(record, "places"), oldest);
+            note_former(s, s->site[i], oldest);
         }
     }
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
@@ -327,7 +314,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
                            (!r.has_unread && note_unowned(s, a, record, r.rivals)));
          is_first = false) {
         json_decref(a->recalled);
-        s->rc = dr_erasure_recollect(q, record, &r, &a->recalled, &s->err);
+        s->rc = dr_erasure_recollect(q, record, s->recorded, &r, &a->recalled, &s->err);
         s->recalled = a->recalled;
         if (subject_ok(s) &&
             (!is_first || json_object_size(s->recalled) + json_object_size(r.shared) > 0)) {
@@ -368,7 +355,7 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
         subject_put(s, rest, dr_set_key(&all, i, NULL), json_true());
     }
     if (subject_have(s, rivals != NULL)) {
-        s->rc = dr_erasure_recollect(q, record, &r, &recalled, &s->err);
+        s->rc = dr_erasure_recollect(q, record, s->recorded, &r, &recalled, &s->err);
     }
     const json_t *own = json_object_get(recalled, name);
     for (size_t i = 0; i < json_array_size(own); i++) {

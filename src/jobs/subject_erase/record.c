@@ -3,19 +3,18 @@
  * identifier, and how each site is matched. Pure. */
 #include <string.h>
 
+#include "base/words.h"
 #include "engine/privacy/erasure/erasure.h"
 #include "jobs/subject_erase/kind_private.h"
 
-enum { PATHS_MAX = DR_SUBJECT_TERMS_MAX * DR_SUBJECT_PIECES_MAX };
-
 struct recorder {
     struct subject_search *search;
-    json_t *identifiers;    /* by name: the values as keys */
-    json_t *shared;         /* the same, of values that others have too */
-    json_t *bound;          /* the same by the name of a site, of the identities in its items */
-    json_t *gives, *shares; /* for each site */
-    json_t *places;
-    json_t *names, *paths; /* of the references in the match at hand */
+    json_t *identifiers; /* by name: the values as keys */
+    json_t *shared;      /* the same, of values that others have too */
+    json_t *bound;       /* the same by the name of a site, of the identities in its items */
+    struct dr_arena *arena;
+    struct erasure_fields *gives, *shares; /* for each site */
+    struct erasure_names names, paths;     /* of the references in the match at hand */
     struct dr_str name, text;
 };
 
@@ -27,11 +26,11 @@ const char *subject_record_name(struct subject_search *s, const struct subject_s
     return subject_have(s, name != NULL) ? name : "";
 }
 
-json_t *subject_record_table(const struct subject_site *site)
+const char *subject_record_table(struct subject_search *s, const struct subject_site *site)
 {
     const char *database = site->table != NULL ? site->table->schema : site->place->database;
     const char *table = site->table != NULL ? site->table->listed_name : site->place->table;
-    return database != NULL ? json_sprintf("%s.%s", database, table) : json_string(table);
+    return database != NULL ? dr_arena_printf(s->arena, "%s.%s", database, table) : table;
 }
 
 /* Sets r->name to the name of the identifier at a site's path, or of an identity. */
@@ -103,11 +102,10 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
 {
     struct subject_search *s = r->search;
     const char *name = name_identifier(r, source, path);
-    json_t *gives = source != NULL ? json_array_get(r->gives, source->index) : NULL;
     const char *column = source != NULL ? column_of(r, source, path) : NULL;
     dr_str_addf(&r->text, "{%s}", name);
-    subject_push(s, r->names, json_string(name));
-    subject_push(s, r->paths, json_string(path));
+    erasure_names_add(r->arena, &r->names, dr_arena_strdup(r->arena, name));
+    erasure_names_add(r->arena, &r->paths, path);
     if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
         DR_AUTO(json) json_t *texts = json_array();
         subject_extract(s, source != NULL ? source->rows : s->people, path, texts);
@@ -117,10 +115,10 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     }
     if (source != NULL) {
         add_absent(r, subject_absent_at(source, path), type);
-        subject_put(s, gives, column, json_string(name));
+        erasure_put(r->arena, &r->gives[source->index], column, name);
     }
     if (source != NULL && json_object_get(s->shared_values, name) != NULL) {
-        subject_put(s, json_array_get(r->shares, source->index), column, json_string(name));
+        erasure_put(r->arena, &r->shares[source->index], column, name);
     }
 }
 
@@ -141,50 +139,47 @@ static void add_text(struct recorder *r, const char *at, bool is_pattern)
     }
 }
 
-static void put_text(struct recorder *r, json_t *match, const char *column)
+static void put_text(struct recorder *r, struct erasure_fields *match, const char *column)
 {
-    subject_put(r->search, match, column, json_string(r->text.data));
+    erasure_put(r->arena, match, column, r->text.data);
     dr_str_clear(&r->text);
 }
 
 /* Values of several references count only in the combinations in which an item has them. */
-static void add_together(struct recorder *r, const json_t *items, json_t **place)
+static void add_together(struct recorder *r, const json_t *items)
 {
-    const char *path[PATHS_MAX];
     dr_str_clear(&r->name);
-    for (size_t i = 0; i < json_array_size(r->names); i++) {
-        path[i] = json_string_value(json_array_get(r->paths, i));
-        dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "",
-                    json_string_value(json_array_get(r->names, i)));
+    for (size_t i = 0; i < r->names.count; i++) {
+        dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "", r->names.name[i]);
     }
     json_t *set = json_object();
     for (size_t i = 0; i < json_array_size(items); i++) {
-        subject_combine(r->search, json_array_get(items, i), path,
-                        (uint32_t)json_array_size(r->names), set);
+        subject_combine(r->search, json_array_get(items, i), r->paths.name,
+                        (uint32_t)r->names.count, set);
     }
     subject_put(r->search, r->identifiers, dr_str_text(&r->name), set);
-    dr_json_put(place, "together", json_copy(r->names));
 }
 
 /* The compared columns that a mask names, or else those that can be NULL. */
-static json_t *clears_json(const struct subject_site *site, json_t *match)
+static struct erasure_fields *list_cleared(struct dr_arena *a, const struct subject_site *site,
+                                           struct erasure_fields *match)
 {
-    const char *name, *masked;
+    const char *masked;
     json_t *ignored;
-    json_t *clears = json_object();
-    json_object_foreach(match, name, ignored)
-    {
+    struct erasure_fields *clears = erasure_fields_create(a);
+    DR_EACH_FIELD (f, match) {
+        const char *name = f->path;
         const struct dr_sql_column *c =
             site->table != NULL ? dr_sql_table_column(site->table, name) : NULL;
         if ((site->table == NULL || (c != NULL && c->is_nullable)) &&
             (site->root != site || json_object_get(site->place->mask, name) != NULL)) {
-            dr_json_put(&clears, name, json_true());
+            erasure_put(a, clears, name, NULL)->flag = true;
         }
         json_object_foreach(site->table == NULL ? (json_t *)site->place->mask : NULL, masked,
                             ignored)
         {
             if (strcmp(name, masked) != 0 && subject_is_within(name, masked)) {
-                dr_json_put(&clears, name, json_integer((json_int_t)strlen(masked) + 1));
+                erasure_put(a, clears, name, NULL)->bytes = strlen(masked) + 1;
             }
         }
     }
@@ -193,73 +188,62 @@ static json_t *clears_json(const struct subject_site *site, json_t *match)
 
 /* The columns of unique indexes but for the key, and whether each is unique alone. Whoever has a
  * person's address now is taken for that person. */
-static json_t *unique_json(const struct subject_site *site)
+static struct erasure_fields *list_unique(struct dr_arena *a, const struct subject_site *site)
 {
     const struct dr_sql_table *t = site->table;
-    json_t *unique = json_object();
-    for (uint32_t u = 0; u < t->unique_count; u++) {
-        const struct dr_sql_columns *all = &t->unique[u].columns;
-        for (uint32_t n = 0; !t->unique[u].is_primary && n < all->count; n++) {
-            const char *name = t->column[all->at[n]].name;
-            dr_json_put(&unique, name,
-                        json_boolean(all->count == 1 || dr_json_get_flag(unique, name)));
-        }
-    }
+    struct erasure_fields *unique = erasure_fields_create(a);
+    DR_AUTO(set) struct dr_set skipped = {0};
     for (uint32_t k = 0; k < t->key.count; k++) {
-        (void)json_object_del(unique, t->column[t->key.at[k]].name);
+        (void)dr_set_add_text(&skipped, t->column[t->key.at[k]].name);
     }
     for (uint32_t i = 0; site->is_person && i < site->place->lookup_count; i++) {
         const struct dr_subject_term *term = subject_identity_term(&site->place->lookup[i]);
         if (term != NULL && strcasestr(term->piece[0].text, SUBJECT_ADDRESSES) != NULL) {
-            (void)json_object_del(unique, term->field);
+            (void)dr_set_add_text(&skipped, term->field);
+        }
+    }
+    for (uint32_t u = 0; u < t->unique_count; u++) {
+        const struct dr_sql_columns *all = &t->unique[u].columns;
+        for (uint32_t n = 0; !t->unique[u].is_primary && n < all->count; n++) {
+            if (!dr_set_has_text(&skipped, t->column[all->at[n]].name)) {
+                erasure_put(a, unique, t->column[all->at[n]].name, NULL)->flag |= all->count == 1;
+            }
         }
     }
     return unique;
 }
 
-/* `items` have given the values. Takes the reference of `match`. Returns the place, borrowed. */
-static json_t *add_place(struct recorder *r, const struct subject_site *site, const json_t *items,
-                         json_t *match)
+static const enum erasure_action actions[] = {[DR_SUBJECT_DELETE] = ERASURE_DELETE,
+                                              [DR_SUBJECT_MASK] = ERASURE_MASK,
+                                              [DR_SUBJECT_KEEP] = ERASURE_KEEP};
+
+/* `items` have given the values. */
+static struct erasure_place *add_place(struct recorder *r, const struct subject_site *site,
+                                       const json_t *items, struct erasure_fields *match)
 {
-    const struct dr_subject_place *p = site->place;
-    json_t *place =
-        json_pack("{s:s, s:s, s:s, s:o, s:O}", "name", site->name, "store", p->url, "action",
-                  site->is_mention ? "clear" : dr_subject_action_name(site->action), "match", match,
-                  "gives", json_array_get(r->gives, site->index));
-    if (p->table != NULL) {
-        dr_json_put(&place, "table", subject_record_table(site));
+    struct subject_search *s = r->search;
+    const struct dr_sql_table *t = site->table;
+    struct erasure_place p = {.name = site->name, .store = site->place->url, .match = match};
+    p.table = subject_record_table(s, site);
+    p.key = site->place->traits->can_hold_people ? subject_key_of(site) : NULL;
+    p.action = site->is_mention ? ERASURE_CLEAR : actions[site->action];
+    p.gives = site->is_mention ? erasure_fields_create(r->arena) : &r->gives[site->index];
+    p.shares = site->is_mention ? NULL : &r->shares[site->index];
+    p.clears = site->is_mention ? list_cleared(r->arena, site, match) : NULL;
+    p.unique = t != NULL && p.action == ERASURE_DELETE ? list_unique(r->arena, site) : NULL;
+    p.distance = ERASURE_NO_DISTANCE;
+    for (uint32_t i = 0; t != NULL && t->dialect == DR_SQL_SQLITE && i < t->column_count; i++) {
+        erasure_names_add(r->arena, &p.columns, t->column[i].name);
     }
-    if (p->traits->can_hold_people && subject_key_of(site) != NULL) {
-        dr_json_put(&place, "key", json_string(subject_key_of(site)));
+    if (r->names.count > 1) {
+        add_together(r, items);
+        p.together = r->names;
     }
-    if (site->table != NULL && site->action == DR_SUBJECT_DELETE && !site->is_mention) {
-        dr_json_put(&place, "unique", unique_json(site));
-    }
-    if (site->table != NULL && site->table->dialect == DR_SQL_SQLITE) {
-        json_t *columns = json_array();
-        for (uint32_t i = 0; i < site->table->column_count; i++) {
-            dr_json_push(&columns, json_string(site->table->column[i].name));
-        }
-        dr_json_put(&place, "columns", columns);
-    }
-    if (json_array_size(r->names) > 1) {
-        add_together(r, items, &place);
-    }
-    (void)json_array_clear(r->names);
-    (void)json_array_clear(r->paths);
+    r->names = r->paths = (struct erasure_names){0};
     /* An access report must not follow other people's archived rows, whatever the map erases. */
-    if (site->sharing != DR_SUBJECT_UNDECIDED && !r->search->wants_items) {
-        dr_json_put(&place, "sharing",
-                    json_string(site->sharing == DR_SUBJECT_SHARED_ERASE ? "erase" : "keep"));
-    }
-    if (!site->is_mention) {
-        dr_json_put(&place, "shares", json_incref(json_array_get(r->shares, site->index)));
-    } else {
-        dr_json_put(&place, "gives", json_object());
-        dr_json_put(&place, "clears", clears_json(site, json_object_get(place, "match")));
-    }
-    subject_push(r->search, r->places, place);
-    return subject_ok(r->search) ? place : NULL;
+    p.erases_shared = site->sharing == DR_SUBJECT_SHARED_ERASE && !s->wants_items;
+    p.keeps_shared = site->sharing == DR_SUBJECT_SHARED_KEEP && !s->wants_items;
+    return erasure_places_add(r->arena, &s->recorded, p);
 }
 
 /* A link that leads to no site counts only against a lookup. */
@@ -302,45 +286,61 @@ static void note_identities(struct recorder *r, const struct subject_site *site,
     }
 }
 
-/* A person's item gives the other identities, by a second place. Those tell the person from
- * another with the same key. A masked item no longer has them. */
-static void add_identities(struct recorder *r, const struct subject_site *site,
-                           const struct dr_subject_lookup *l, json_t *place)
+/* The fields that the site compares with identities. */
+static struct erasure_fields *list_identities(struct recorder *r, const struct subject_site *site)
 {
-    const struct dr_subject_term *own = subject_identity_term(l);
-    const bool is_weak = may_be_shared(r->search, site, l);
-    json_t *all = json_object(), *others = json_object();
+    struct erasure_fields *all = erasure_fields_create(r->arena);
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         if (t != NULL) {
-            dr_json_put(&all, column_of(r, site, t->field), json_string(t->piece[0].text));
+            erasure_put(r->arena, all, site->is_person ? column_of(r, site, t->field) : t->field,
+                        t->piece[0].text);
         }
+    }
+    return all;
+}
+
+/* A second place with the same match, which only gives identifiers. */
+static void add_giver(struct recorder *r, struct erasure_place place, struct erasure_fields *gives)
+{
+    place.action = ERASURE_KEEP;
+    place.gives = gives;
+    (void)erasure_places_add(r->arena, &r->search->recorded, place);
+}
+
+/* A person's item gives the other identities, by a second place. Those tell the person from
+ * another with the same key. A masked item no longer has them. */
+static void add_identities(struct recorder *r, const struct subject_site *site,
+                           const struct dr_subject_lookup *l, struct erasure_place *place)
+{
+    const struct dr_subject_term *own = subject_identity_term(l);
+    const bool is_weak = may_be_shared(r->search, site, l);
+    struct erasure_fields *all = list_identities(r, site);
+    struct erasure_fields *others = erasure_fields_create(r->arena);
+    const bool has_several = all->first != NULL && all->first->next != NULL;
+    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
+        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
         if (t != NULL && (is_weak ? strcmp(t->piece[0].text, own->piece[0].text) != 0
                                   : !subject_compares_key(site, &site->place->lookup[i]))) {
-            dr_json_put(&others, column_of(r, site, t->field), json_string(t->piece[0].text));
+            erasure_put(r->arena, others, column_of(r, site, t->field), t->piece[0].text);
         }
     }
     note_identities(r, site, l);
-    if (json_object_size(all) > 1 && subject_compares_key(site, l)) { /* even if no place uses it */
-        subject_put(r->search, json_array_get(r->gives, site->index), own->field,
-                    json_string(name_identifier(r, site, own->field)));
+    if (has_several && subject_compares_key(site, l)) { /* even if no place uses it */
+        erasure_put(r->arena, &r->gives[site->index], own->field,
+                    name_identifier(r, site, own->field));
         add_values(r, site->rows, own->field, own->type);
     }
     if (is_weak) {
-        subject_put(r->search, json_array_get(r->shares, site->index),
-                    column_of(r, site, own->field), json_string(own->piece[0].text));
+        erasure_put(r->arena, &r->shares[site->index], column_of(r, site, own->field),
+                    own->piece[0].text);
     }
     if (is_weak || (site->action == DR_SUBJECT_DELETE && subject_compares_key(site, l))) {
-        subject_put(r->search, place, "agrees", json_incref(others));
+        place->agrees = others;
     }
-    if (json_object_size(all) > 1) {
-        json_t *second = json_copy(place);
-        dr_json_put(&second, "action", json_string("keep"));
-        dr_json_put(&second, "gives", json_incref(all));
-        subject_push(r->search, r->places, second);
+    if (has_several) {
+        add_giver(r, *place, all);
     }
-    json_decref(all);
-    json_decref(others);
 }
 
 static void add_creations(struct recorder *r, const struct subject_site *site)
@@ -376,27 +376,12 @@ static void add_row_keys(struct recorder *r, const struct subject_site *site)
     }
 }
 
-/* An archived row of the table of addresses gives the person's further ones, by a second place. */
-static void add_further(struct recorder *r, const struct subject_site *site, json_t *place)
-{
-    json_t *second = json_copy(place), *gives = json_object();
-    for (uint32_t i = 0; i < site->place->lookup_count; i++) {
-        const struct dr_subject_term *t = subject_identity_term(&site->place->lookup[i]);
-        if (t != NULL) {
-            dr_json_put(&gives, t->field, json_string(t->piece[0].text));
-        }
-    }
-    dr_json_put(&second, "action", json_string("keep"));
-    dr_json_put(&second, "gives", gives);
-    subject_push(r->search, r->places, second);
-}
-
 static void add_lookup(struct recorder *r, const struct subject_site *site,
                        const struct dr_subject_lookup *l)
 {
     const struct subject_site *source =
         l->source != NULL ? r->search->site[l->source->index] : NULL;
-    json_t *match = json_object();
+    struct erasure_fields *match = erasure_fields_create(r->arena);
     for (uint32_t k = 0; k < l->term_count; k++) {
         const struct dr_subject_term *t = &l->term[k];
         for (uint32_t i = 0; i < t->piece_count; i++) {
@@ -412,29 +397,28 @@ static void add_lookup(struct recorder *r, const struct subject_site *site,
         dr_str_add(&r->text, l->by == DR_SUBJECT_BY_PREFIX ? "*" : "");
         put_text(r, match, column_of(r, site, t->field));
     }
-    json_t *place = add_place(r, site, source != NULL ? source->rows : r->search->people, match);
+    struct erasure_place *place =
+        add_place(r, site, source != NULL ? source->rows : r->search->people, match);
     const struct subject_weight weight = site->values[l - site->place->lookup].weight;
     const bool is_people =
         site->is_person || (site->table != NULL && subject_is_anchor(r->search, site->table));
-    subject_put(r->search, place, "person", json_boolean(is_people && !site->is_mention));
-    if (site->joined != NULL) {
-        subject_put(r->search, place, "created", json_string(site->joined));
-    } else if (site->is_person && site->table != NULL && !subject_key_may_recur(site->table)) {
-        subject_put(r->search, place, "key_is_final", json_true());
-    }
+    place->is_lookup = true;
+    place->is_person = is_people && !site->is_mention;
+    place->created = site->joined;
+    place->is_key_final =
+        site->is_person && site->table != NULL && !subject_key_may_recur(site->table);
     if (!is_people && !site->is_mention && l->by == DR_SUBJECT_BY_FIELDS) {
-        subject_put(r->search, place, "distance", json_integer(weight.distance));
-        subject_put(r->search, place, "guests", json_boolean(weight.names_guests));
-        if (weight.is_owner || subject_identity_term(l) != NULL) {
-            subject_put(r->search, place, "owner",
-                        weight.is_owner ? json_true() : json_string(l->term[0].piece[0].text));
-        }
+        place->distance = weight.distance;
+        place->names_guests = weight.names_guests;
+        place->names_owner = weight.is_owner;
+        place->owner_identity =
+            !weight.is_owner && subject_identity_term(l) != NULL ? l->term[0].piece[0].text : NULL;
     }
-    if (place != NULL && site->is_person && subject_identity_term(l) != NULL) {
+    if (site->is_person && subject_identity_term(l) != NULL) {
         add_identities(r, site, l, place);
     }
-    if (place != NULL && source != NULL && source->is_person && subject_is_lead(r->search, site)) {
-        add_further(r, site, place);
+    if (source != NULL && source->is_person && subject_is_lead(r->search, site)) {
+        add_giver(r, *place, list_identities(r, site)); /* the person's further addresses */
     }
 }
 
@@ -447,7 +431,7 @@ static void add_link(struct recorder *r, const struct subject_link *l)
     if (l->is_repeated || !(has_effect || is_owner)) {
         return;
     }
-    json_t *match = json_object();
+    struct erasure_fields *match = erasure_fields_create(r->arena);
     for (uint32_t i = 0; i < l->key->columns.count; i++) {
         add_reference(r, l->parent, l->key->parent_column[i], DR_SUBJECT_ANY);
         put_text(r, match, l->key->child_column[i]);
@@ -456,15 +440,13 @@ static void add_link(struct recorder *r, const struct subject_link *l)
     mentioning.name = "";
     mentioning.table = l->table;
     mentioning.is_mention = true;
-    json_t *place = add_place(r, l->child != NULL ? l->child : &mentioning, l->parent->rows, match);
-    if (!has_effect) {
-        subject_put(s, place, "action", json_string("keep"));
-    }
+    struct erasure_place *place =
+        add_place(r, l->child != NULL ? l->child : &mentioning, l->parent->rows, match);
+    place->action = has_effect ? place->action : ERASURE_KEEP;
     if (is_owner) {
-        subject_put(s, place, "distance", json_integer(l->weight.distance));
-        subject_put(s, place, "owner", json_true());
-        subject_put(s, place, "needs_parent",
-                    json_boolean(l->is_declared && !l->is_mention && is_deleted));
+        place->distance = l->weight.distance;
+        place->names_owner = true;
+        place->needs_parent = l->is_declared && !l->is_mention && is_deleted;
     }
 }
 
@@ -505,34 +487,32 @@ static json_t *lists_json(json_t *sets)
 }
 
 /* Only a row that names the person directly has their address: a guest's comment has another. */
-static void add_traces(struct subject_search *s, const struct subject_site *site, json_t *place)
+static void add_traces(struct subject_search *s, const struct subject_site *site,
+                       struct erasure_place *place)
 {
-    const json_t *distance = json_object_get(place, "distance");
-    const bool is_direct =
-        site->is_person || (distance != NULL && json_integer_value(distance) < SUBJECT_RANKS);
-    json_t *gives = json_copy(json_object_get(place, "gives"));
+    const bool is_direct = site->is_person || place->distance < SUBJECT_RANKS;
+    struct erasure_fields *gives = erasure_fields_create(s->arena);
+    DR_EACH_FIELD (f, place->gives) {
+        erasure_put(s->arena, gives, f->path, f->text);
+    }
     for (size_t n = 0, bytes = 0; n < site->traced.count; n++) {
         const char *column = dr_set_key(&site->traced, n, &bytes);
         if (is_direct || dr_set_get(&site->traced, column, bytes) != SUBJECT_TRACE_ADDRESS) {
-            subject_put(s, gives, column,
-                        json_sprintf("%s.%s", subject_record_name(s, site), column));
+            erasure_put(s->arena, gives, column,
+                        dr_arena_printf(s->arena, "%s.%s", subject_record_name(s, site), column));
         }
     }
-    subject_put(s, place, "gives", gives);
+    place->gives = gives;
 }
 
-void subject_record_traces(struct subject_search *s, json_t *record)
+void subject_record_traces(struct subject_search *s)
 {
-    const json_t *places = json_object_get(record, "places");
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
-        DR_AUTO(json) json_t *table = site->traced.count > 0 ? subject_record_table(site) : NULL;
-        for (size_t k = 0; table != NULL && k < json_array_size(places); k++) {
-            json_t *place = json_array_get(places, k);
-            if (json_equal(json_object_get(place, "table"), table) &&
-                strcmp(dr_json_get_text(place, "name"), site->name) == 0 &&
-                strcmp(dr_json_get_text(place, "action"), dr_subject_action_name(site->action)) ==
-                    0) {
+        const char *table = site->traced.count > 0 ? subject_record_table(s, site) : NULL;
+        DR_EACH_PLACE (place, table != NULL ? s->recorded : NULL) {
+            if (dr_is_same_text(place->table, table) && strcmp(place->name, site->name) == 0 &&
+                place->action == actions[site->action]) {
                 add_traces(s, site, place);
             }
         }
@@ -545,14 +525,12 @@ json_t *subject_record(struct subject_search *s)
                          .identifiers = json_object(),
                          .shared = json_object(),
                          .bound = json_object(),
-                         .gives = json_array(),
-                         .shares = json_array(),
-                         .places = json_array(),
-                         .names = json_array(),
-                         .paths = json_array()};
+                         .arena = s->arena,
+                         .gives = dr_arena_alloc(s->arena, s->site_count * sizeof *r.gives),
+                         .shares = dr_arena_alloc(s->arena, s->site_count * sizeof *r.shares)};
+    s->recorded = NULL;
     for (size_t i = 0; i < s->site_count; i++) {
-        subject_push(s, r.gives, json_object());
-        subject_push(s, r.shares, json_object());
+        r.gives[i] = r.shares[i] = (struct erasure_fields){0};
         add_row_keys(&r, s->site[i]);
     }
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
@@ -569,19 +547,14 @@ json_t *subject_record(struct subject_search *s)
     drop_shared(&r);
     json_t *record = !subject_ok(s)
                          ? NULL
-                         : json_pack("{s:I, s:o, s:o, s:o, s:{}, s:O}", "people",
+                         : json_pack("{s:I, s:o, s:o, s:o, s:{}}", "people",
                                      (json_int_t)json_array_size(s->people), "identifiers",
                                      lists_json(r.identifiers), "shared", lists_json(r.shared),
-                                     "bound", lists_json(r.bound), "reused", "places", r.places);
+                                     "bound", lists_json(r.bound), "reused");
     (void)subject_have(s, record != NULL);
     json_decref(r.identifiers);
     json_decref(r.shared);
     json_decref(r.bound);
-    json_decref(r.gives);
-    json_decref(r.shares);
-    json_decref(r.places);
-    json_decref(r.names);
-    json_decref(r.paths);
     dr_str_fini(&r.name);
     dr_str_fini(&r.text);
     return record;

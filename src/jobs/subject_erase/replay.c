@@ -23,20 +23,6 @@ struct walk {
 
 /* ---- SQL ---- */
 
-static void read_columns(struct walk *w, json_t *paths)
-{
-    const struct dr_sql_table *t = w->site->table;
-    const char *path;
-    json_t *ignored;
-    json_object_foreach(paths, path, ignored)
-    {
-        const struct dr_sql_column *c = subject_column_of(t, path);
-        if (c != NULL) {
-            w->is_read[c - t->column] = true;
-        }
-    }
-}
-
 static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
@@ -48,15 +34,20 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     return dr_recall_offer(w->recall, &w->place, &row, err);
 }
 
-static void add_select(struct walk *w, json_t *key, struct dr_str *sql)
+static void add_select(struct walk *w, struct dr_str *sql)
 {
     const struct dr_sql_table *t = w->site->table;
-    for (size_t i = 0; i < json_array_size(w->place.places); i++) {
-        read_columns(w, json_object_get(json_array_get(w->place.places, i), "match"));
+    DR_EACH_PLACE (place, w->place.places) {
+        DR_EACH_FIELD (f, place->match) {
+            const struct dr_sql_column *c = subject_column_of(t, f->path);
+            if (c != NULL) {
+                w->is_read[c - t->column] = true;
+            }
+        }
     }
     for (uint32_t i = 0; i < t->key.count; i++) {
         w->is_read[t->key.at[i]] = true;
-        subject_push(w->search, key, json_string(t->column[t->key.at[i]].name));
+        erasure_names_add(w->search->arena, &w->place.key, t->column[t->key.at[i]].name);
     }
     dr_str_add(sql, "SELECT ");
     for (uint32_t i = 0; i < t->column_count; i++) {
@@ -67,7 +58,7 @@ static void add_select(struct walk *w, json_t *key, struct dr_str *sql)
     dr_str_addf(sql, "1 FROM %s", t->quoted);
 }
 
-static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
+static enum dr_code walk_table(struct walk *w, struct dr_err *err)
 {
     const struct dr_sql_table *t = w->site->table;
     DR_AUTO(str) struct dr_str sql = {0};
@@ -79,7 +70,7 @@ static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
     w->value = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->value);
     w->is_read = dr_arena_alloc(w->search->arena, t->column_count * sizeof *w->is_read);
     memset(w->is_read, 0, t->column_count * sizeof *w->is_read);
-    add_select(w, key, &sql);
+    add_select(w, &sql);
     return dr_sqldb_query(w->site->db, sql.data, NULL, 0, take_row, w, err);
 }
 
@@ -89,9 +80,8 @@ static enum dr_code walk_table(struct walk *w, json_t *key, struct dr_err *err)
 static json_t *prefixes_of(const struct walk *w)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(w->place.places); i++) {
-        const json_t *match = json_object_get(json_array_get(w->place.places, i), "match");
-        const char *template = dr_json_get_text(match, "key");
+    DR_EACH_PLACE (place, w->place.places) {
+        const char *template = erasure_text(place->match, "key");
         size_t bytes = strcspn(template, "{*?\\");
         while (bytes > 0 && template[bytes - 1] != '/') {
             bytes--;
@@ -121,14 +111,14 @@ static enum dr_code take_batch(void *arg, const struct dr_batch *batch, struct d
     return rc;
 }
 
-static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
+static enum dr_code walk_items(struct walk *w, struct dr_err *err)
 {
     const struct dr_subject_place *p = w->site->place;
     struct dr_sql_column name = {.name = "key", .type = "text", .logical = DR_LOGICAL_TEXT};
     DR_AUTO(json) json_t *folders = p->traits->key_field == NULL ? prefixes_of(w) : NULL;
     const struct dr_subject_scan scan = {p->database, p->table, .folders = folders};
     if (p->traits->key_field != NULL) {
-        subject_push(w->search, key, json_string(p->traits->key_field));
+        erasure_names_add(w->search->arena, &w->place.key, p->traits->key_field);
     }
     w->table = (struct dr_archived_table){
         .kind = DR_ARCHIVED_KEY, .engine = "", .shape = {.column_count = 1, .column = &name}};
@@ -141,24 +131,21 @@ static enum dr_code walk_items(struct walk *w, json_t *key, struct dr_err *err)
 
 /* The rows of a child table are found by their parents. It is read only to learn which of its keys
  * have been given out again. */
-static void walk_site(struct walk *w, const struct subject_site *site, const json_t *all)
+static void walk_site(struct walk *w, const struct subject_site *site, struct erasure_place *all)
 {
     struct subject_search *s = w->search;
-    DR_AUTO(json) json_t *places = json_array();
-    DR_AUTO(json) json_t *key = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *place = json_array_get(all, i);
-        if (strcmp(dr_json_get_text(place, "name"), site->name) == 0 &&
-            (site->root == site || json_object_size(json_object_get(place, "gives")) > 0)) {
-            subject_push(s, places, json_incref(place));
+    w->place =
+        (struct dr_recall_place){.starts_at_identity = subject_site_starts_at_identity(site)};
+    DR_EACH_PLACE (place, all) {
+        if (strcmp(place->name, site->name) == 0 &&
+            (site->root == site || erasure_first(place->gives) != NULL)) {
+            (void)erasure_places_add(s->arena, &w->place.places, *place);
         }
     }
     w->site = site;
-    w->place = (struct dr_recall_place){places, key, subject_site_starts_at_identity(site)};
     if (subject_ok(s) && dr_recall_is_needed(w->recall, &w->place)) {
         (void)subject_check(s, site,
-                            site->table != NULL ? walk_table(w, key, &s->err)
-                                                : walk_items(w, key, &s->err));
+                            site->table != NULL ? walk_table(w, &s->err) : walk_items(w, &s->err));
         dr_recall_end_place(w->recall);
     }
 }
@@ -218,11 +205,11 @@ static void take_found(struct subject_search *s, struct subject_erasure *e, cons
 static void walk_all(struct walk *w, struct dr_request *r)
 {
     struct subject_search *s = w->search;
-    DR_AUTO(json) json_t *record = subject_record(s);
+    json_decref(subject_record(s));
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
             if (s->site[k]->root == s->site[i]) {
-                walk_site(w, s->site[k], json_object_get(record, "places"));
+                walk_site(w, s->site[k], s->recorded);
             }
         }
     }

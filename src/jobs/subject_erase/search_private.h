@@ -5,6 +5,7 @@
 
 #include "base/set.h"
 #include "engine/job/sample.h"
+#include "engine/privacy/marks/place.h"
 #include "engine/privacy/subject/subject.h"
 #include "jobs/subject_erase/selection.h"
 #include "sql/table/table.h"
@@ -169,7 +170,8 @@ struct subject_search {
     json_t *completed;     /* what `people` points to, if it is not the caller's list */
     json_t *shared_values; /* {IDENTIFIERS: {VALUES: true}} that others have too; joined by "\n" */
     json_t *usable;        /* `recalled`, as far as it was checked and nobody else has it */
-    struct dr_set touched; /* the people who are counted in `others` */
+    struct erasure_place *recorded; /* by the last call of subject_record */
+    struct dr_set touched;          /* the people who are counted in `others` */
 };
 
 static inline bool subject_ok(const struct subject_search *s)
@@ -450,10 +452,11 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
 
 /* ---- record.c ---- */
 
-json_t *subject_record_table(const struct subject_site *site); /* NULL for keys and objects */
+/* NULL for keys and objects. */
+const char *subject_record_table(struct subject_search *s, const struct subject_site *site);
 /* What the names of the site's identifiers begin with. */
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
-/* For dr_request.erasure. NULL after a failure. */
+/* Sets s->recorded, and returns the rest of dr_request.erasure. NULL after a failure. */
 json_t *subject_record(struct subject_search *s);
 /* Makes archived rows also give the values that traces.c needs. Such a record is not stored. */
-void subject_record_traces(struct subject_search *s, json_t *record);
+void subject_record_traces(struct subject_search *s);

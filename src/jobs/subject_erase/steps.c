@@ -471,8 +471,8 @@ static void compare_places(struct preparer *p)
         }
         if (h->is_undoable && h->last_id != compared && subject_ok(s)) {
             compared = h->last_id;
-            s->rc = dr_erasure_has_places(p->context->queue, compared,
-                                          json_object_get(record, "places"), &has_all, &s->err);
+            s->rc =
+                dr_erasure_has_places(p->context->queue, compared, s->recorded, &has_all, &s->err);
         }
         h->is_narrower = !has_all;
     }
@@ -506,6 +506,7 @@ static json_t *record_new_people(struct preparer *p)
     json_t *record = subject_archives_record(s, &p->archives);
     s->people = all;
     subject_put(s, record, "again", again);
+    subject_put(s, record, "places", erasure_places_json(s->recorded));
     if (is_repeat) {
         (void)json_object_clear(json_object_get(record, "identifiers"));
         (void)json_object_clear(json_object_get(record, "shared"));

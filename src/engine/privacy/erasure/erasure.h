@@ -13,9 +13,7 @@
  *   {"people": 1, "received_ms": 1700000000000,                            received_ms is optional
  *    "identifiers": {"email": ["ann@example.com"], "users.id": ["42"]},    strings or integers
  *    "shared": {"users.avatar": ["default.png"]},                          optional
- *    "places": [{"name": "users", "store": "postgresql://...", "database_id": "...",
- *                "table": "public.users", "action": "delete",
- *                "match": {"email": "{email}"}, "gives": {"id": "users.id"}}]}
+ *    "places": [...]}                                                      see marks/place.h
  *
  * - shared: values that somebody else has too. Archives never make them identifiers.
  * - reused: like `shared`, for unique values of archived items that another's live item has now.
@@ -24,37 +22,7 @@
  * - again: like `shared`, the identities of people whose earlier erasure this one completes.
  * - unowned: like `shared`, ids in archived items that no live or archived person has.
  * - former: {IDENTIFIER: {VALUE: TIME}}, until when a key was not the person's.
- * - key: the column of the primary key, if that has only one.
- * - unique: {COLUMN: whether it is unique alone}, for the other unique indexes of an SQL table;
- *   optional.
- * - store: the URL as a parsed job has it. Its password is not kept.
- * - database_id: dr_store_identity.database; optional. It finds archives made through another URL.
- * - table: a table or collection, with or without its schema; none for keys and objects.
- * - action: delete, mask, keep, or clear: the row is somebody else's, and only gets NULL in the
- *   columns that are the keys of `clears`. A number there says that the subdocument is cleared
- * whose path, with its dot, has so many bytes.
- * - agrees: {COLUMN: IDENTITY}, where a person's row is matched by its key; optional. If the row
- *   has such values and the record has too, one must be the same. Otherwise the row is somebody
- *   else's. Also for an identity that two people may have, such as a phone number.
- * - match: columns or dotted paths, of which all must fit their template. Keys and objects have the
- *   column "key". In a template, {NAME} is a value of that identifier, * is any text, ? is any
- *   byte, and \ quotes the next character. Alternatives are further places.
- * - columns: all of an SQLite table, in their order. Its archives of format 1 have no names.
- * - together: the identifiers of `match`, if it has several. Their values, joined by line breaks,
- *   must then be a value of the identifier whose name is their names joined likewise.
- * - gives: the columns of a matching row whose values are identifiers too; optional. The record
- *   finds the values that only archives have, so their list may be empty.
- * - shares: the part of `gives` whose values need not be unique.
- * - person: whether each item is a person; optional.
- * - key_is_final: the key of a person is never given out again; optional.
- * - created: otherwise the column with the time of their row's creation; optional. `bound` also has
- *   what dr_erasure_add_creation gives for their rows, "KEY\n", and lasting.c's tokens.
- * - distance: how far the match is from the people. Without it, an item has no other owner.
- * - owner: another value in `match` names another owner. With true, that counts against every match
- *   that is not nearer; with the name of an identity, only against matches by that identity.
- * - guests: another value in `match` also counts against every match that is further away.
- * - sharing: "erase" or "keep", if the map decides on items with another owner.
- * - needs_parent: `match` is a foreign key to a row that is deleted.
+ * - `bound` also has what dr_erasure_add_creation gives, "KEY\n", and lasting.c's tokens.
  *
  * Values are the texts of archive/rows/cell.h. An ObjectId is its 24 digits, and a UUID has
  * hyphens. */
@@ -97,8 +65,8 @@ struct dr_recollection {
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
  */
 DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
-                                          struct dr_recollection *r, json_t **out,
-                                          struct dr_err *err);
+                                          struct erasure_place *places, struct dr_recollection *r,
+                                          json_t **out, struct dr_err *err);
 /* Takes people off the record whose own items are back. `restored` selects those items in the
  * archive of `part`, which is a child of the erasure. Those that the operation `restore_id` has
  * listed as conflicts do not count. May be repeated. */

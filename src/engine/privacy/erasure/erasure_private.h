@@ -36,13 +36,14 @@ bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column
 bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m);
 /* Remembers an item that is the person's at that place, and whether it has lasted. */
 DR_MUST enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
-                                           struct erasure_marks *m, const json_t *place,
-                                           struct dr_err *err);
+                                           struct erasure_marks *m,
+                                           const struct erasure_place *place, struct dr_err *err);
 /* Whether the item is a later state of one that has. */
 bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
-                            const json_t *place);
+                            const struct erasure_place *place);
 /* Appends the item's value of DR_ERASURE_ROWS. False if it has none at that place. */
-bool erasure_item_name_row(struct erasure_item *item, const json_t *place, struct dr_str *out);
+bool erasure_item_name_row(struct erasure_item *item, const struct erasure_place *place,
+                           struct dr_str *out);
 /* Whether the item is another state of an erased person's own item. */
 DR_MUST enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
                                              const struct erasure_marks *m, bool *has_out,

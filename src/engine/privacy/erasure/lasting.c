@@ -6,6 +6,7 @@
 
 #include "base/date.h"
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/later.h"
 
@@ -38,17 +39,17 @@ static bool take_text(void *text, const char *value, size_t bytes)
 
 /* What tells a person's row from others with its key. False if nothing does, or if the key was not
  * yet or never an erased person's. Unlike erasure_item_has_key, it overlooks a later owner. */
-static bool add_token(struct erasure_item *item, const struct erasure_marks *m, const json_t *place,
-                      struct dr_str *out)
+static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
+                      const struct erasure_place *place, struct dr_str *out)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const char *column = dr_json_get_text(place, "created"), *path = dr_json_get_text(place, "key");
-    const char *name = dr_json_get_text(json_object_get(place, "gives"), path);
+    const char *column = place->created, *path = place->key;
+    const char *name = erasure_text(place->gives, path);
     DR_AUTO(str) struct dr_str key = {0};
     DR_AUTO(str) struct dr_str time = {0};
-    item->columns = json_object_get(place, "columns");
-    if ((column == NULL && !dr_json_get_flag(place, "key_is_final")) || name == NULL ||
-        erasure_place_does(place, "keep") || !erasure_place_has_table(place, item->row->table) ||
+    item->columns = place->columns;
+    if ((column == NULL && !place->is_key_final) || name == NULL || place->action == ERASURE_KEEP ||
+        !erasure_place_has_table(place, item->row->table) ||
         !erasure_item_values(item, path, take_text, &key)) {
         return false;
     }
@@ -65,19 +66,19 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m, 
            dr_erasure_add_creation(key.data, time.data, out);
 }
 
-static json_t *find_bound(const struct erasure_marks *m, const json_t *place,
+static json_t *find_bound(const struct erasure_marks *m, const struct erasure_place *place,
                           const struct dr_str *text)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    return json_object_get(json_object_get(m->bound, dr_json_get_text(place, "name")),
+    return json_object_get(json_object_get(m->bound, place->name),
                            erasure_hash(m->stored.key, text->data, text->len, hash));
 }
 
 static bool is_same_row(struct erasure_item *item, const struct erasure_marks *m,
-                        const json_t *place)
+                        const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str token = {0};
-    return dr_json_get_flag(place, "key_is_final") ||
+    return place->is_key_final ||
            (add_token(item, m, place, &token) && find_bound(m, place, &token) != NULL);
 }
 
@@ -90,9 +91,8 @@ static void drop_time(struct dr_str *token)
 
 bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_marks *m)
 {
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        const char *column = dr_json_get_text(place, "created");
+    DR_EACH_PLACE (place, m->nearby) {
+        const char *column = place->created;
         DR_AUTO(str) struct dr_str token = {0};
         if (column != NULL && add_token(item, m, place, &token)) {
             const bool is_known = find_bound(m, place, &token) != NULL;
@@ -105,7 +105,7 @@ bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_ma
 }
 
 bool erasure_item_continues(struct erasure_item *item, const struct erasure_marks *m,
-                            const json_t *place)
+                            const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str token = {0};
     if (!add_token(item, m, place, &token)) {
@@ -131,8 +131,8 @@ enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err)
 /* No record says which rows a restore has chosen. So a return of only some rows is enough only
  * if the key has no other owner, or the time of creation agrees. */
 static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *item,
-                               const struct erasure_marks *m, const json_t *place, bool *has_out,
-                               struct dr_err *err)
+                               const struct erasure_marks *m, const struct erasure_place *place,
+                               bool *has_out, struct dr_err *err)
 {
     *has_out = erasure_row_is_masked(item->row, NULL);
     if (!*has_out) {
@@ -144,12 +144,13 @@ static enum dr_code ask_lasted(struct erasure_returns *r, struct erasure_item *i
     return DR_OK;
 }
 
-bool erasure_item_name_row(struct erasure_item *item, const json_t *place, struct dr_str *out)
+bool erasure_item_name_row(struct erasure_item *item, const struct erasure_place *place,
+                           struct dr_str *out)
 {
     const struct dr_sql_shape *shape = &item->row->table->shape;
     bool has_key = shape->key.count > 0 && erasure_place_has_table(place, item->row->table) &&
-                   !erasure_place_does(place, "keep") && !erasure_place_does(place, "clear");
-    dr_str_add(out, dr_json_get_string(place, "name"));
+                   place->action != ERASURE_KEEP && place->action != ERASURE_CLEAR;
+    dr_str_add(out, dr_or_empty(place->name));
     for (uint32_t i = 0; has_key && i < shape->key.count; i++) {
         dr_str_addc(out, '\n');
         has_key = erasure_item_values(item, shape->column[shape->key.at[i]].name, take_text, out);
@@ -171,9 +172,8 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
                                      struct dr_err *err)
 {
     *has_out = false;
-    for (size_t i = 0; !*has_out && i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        if (!erasure_place_does(place, "keep") && erasure_item_has_key(item, m, place)) {
+    for (const struct erasure_place *place = m->nearby; place && !*has_out; place = place->next) {
+        if (place->action != ERASURE_KEEP && erasure_item_has_key(item, m, place)) {
             *has_out = erasure_item_continues(item, m, place);
             return *has_out || erasure_item_is_replaced(item, m)
                        ? DR_OK
@@ -187,13 +187,13 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
 }
 
 /* Keeps the oldest time. */
-static void add_bound(struct erasure_item *item, struct erasure_marks *m, const json_t *place,
-                      const struct dr_str *text)
+static void add_bound(struct erasure_item *item, struct erasure_marks *m,
+                      const struct erasure_place *place, const struct dr_str *text)
 {
     json_t *known = find_bound(m, place, text);
     if (known == NULL && text->len <= ERASURE_VALUE_BYTES_MAX) {
-        item->has_failed |= !erasure_sets_add(m->bound, dr_json_get_text(place, "name"),
-                                              m->stored.key, text->data, text->len, item->at);
+        item->has_failed |= !erasure_sets_add(m->bound, place->name, m->stored.key, text->data,
+                                              text->len, item->at);
         m->added++;
     } else if (json_integer_value(known) > item->at) {
         (void)json_integer_set(known, item->at);
@@ -203,15 +203,15 @@ static void add_bound(struct erasure_item *item, struct erasure_marks *m, const 
 
 /* A row that fits only by its key may be a former owner's, and must not claim their later rows. */
 enum dr_code erasure_item_note_own(struct erasure_returns *r, struct erasure_item *item,
-                                   struct erasure_marks *m, const json_t *place, struct dr_err *err)
+                                   struct erasure_marks *m, const struct erasure_place *place,
+                                   struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str token = {0};
     bool has_lasted = false;
-    if (!add_token(item, m, place, &token) ||
-        json_object_get(json_object_get(place, "match"), dr_json_get_text(place, "key")) != NULL) {
+    if (!add_token(item, m, place, &token) || erasure_find(place->match, place->key) != NULL) {
         return DR_OK;
     }
-    if (!dr_json_get_flag(place, "key_is_final")) {
+    if (!place->is_key_final) {
         DR_AUTO(str) struct dr_str dated = {0};
         dr_str_add(&dated, token.data);
         drop_time(&dated);

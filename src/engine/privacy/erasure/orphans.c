@@ -7,6 +7,8 @@
 #include <strings.h>
 
 #include "base/json_build.h"
+#include "base/set.h"
+#include "base/words.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/queue/step_env.h"
@@ -60,7 +62,8 @@ const json_t *erasure_named_find(json_t *named, struct erasure_item *item)
     json_t *form = NULL, *ignored = NULL;
     json_object_foreach(named, name, form)
     {
-        if (!erasure_place_has_table(form, item->row->table)) {
+        const struct erasure_place named_table = {.table = dr_json_get_text(form, "table")};
+        if (!erasure_place_has_table(&named_table, item->row->table)) {
             continue;
         }
         dr_str_clear(&values);
@@ -93,13 +96,10 @@ void erasure_named_add_lost(json_t *named, const json_t *part, const char *membe
 /* The times in the sets. An item fits a value unless its own time is later. */
 enum { KEY_IS_FREE = 1, MAY_BE_TAKEN = 2 };
 
-static bool masks_no_link(const struct erasure_item *item, const json_t *place)
+static bool masks_no_link(const struct erasure_item *item, const struct erasure_place *place)
 {
-    const char *path = NULL;
-    json_t *ignored = NULL;
-    json_object_foreach(json_object_get(place, "match"), path, ignored)
-    {
-        if (erasure_row_is_masked(item->row, path)) {
+    DR_EACH_FIELD (f, place->match) {
+        if (erasure_row_is_masked(item->row, f->path)) {
             return false;
         }
     }
@@ -110,10 +110,9 @@ static bool masks_no_link(const struct erasure_item *item, const json_t *place)
  * undone if nobody has the key. */
 static bool is_orphan(struct erasure_item *item, const struct erasure_marks *m)
 {
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
+    DR_EACH_PLACE (place, m->nearby) {
         item->at = KEY_IS_FREE;
-        if (dr_json_get_flag(place, "person") || !erasure_item_fits(item, m, place)) {
+        if (place->is_person || !erasure_item_fits(item, m, place)) {
             continue;
         }
         item->at = MAY_BE_TAKEN;
@@ -126,10 +125,11 @@ static bool is_orphan(struct erasure_item *item, const struct erasure_marks *m)
 
 /* Whether the column is in the item's key; with `is_alone`, whether it is the whole key. `line` is
  * NULL for an orphan. */
-static bool is_key(const json_t *place, const char *path, const json_t *line, bool is_alone)
+static bool is_key(const struct erasure_place *place, const char *path, const json_t *line,
+                   bool is_alone)
 {
     json_t *key = json_object_get(line, "key");
-    bool is_it = strcasecmp(path, dr_json_get_string(place, "key")) == 0;
+    bool is_it = strcasecmp(path, dr_or_empty(place->key)) == 0;
     const char *column = NULL;
     json_t *ignored = NULL;
     json_object_foreach(!is_alone || json_object_size(key) == 1 ? key : NULL, column, ignored)
@@ -140,14 +140,14 @@ static bool is_key(const json_t *place, const char *path, const json_t *line, bo
 }
 
 /* The same for the other unique indexes. The record knows only those of SQL tables. */
-static bool is_unique(const json_t *place, const char *path, const json_t *line, bool is_alone)
+static bool is_unique(const struct erasure_place *place, const char *path, const json_t *line,
+                      bool is_alone)
 {
-    const json_t *unique = json_object_get(place, "unique");
-    if (unique == NULL) {
-        return dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN) &&
-               !dr_json_get_flag(place, "person");
+    const struct erasure_field *unique = erasure_find(place->unique, path);
+    if (place->unique == NULL) {
+        return dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN) && !place->is_person;
     }
-    return is_alone ? dr_json_get_flag(unique, path) : json_object_get(unique, path) != NULL;
+    return unique != NULL && (unique->flag || !is_alone);
 }
 
 static bool differs_at(const json_t *line, const char *path)
@@ -167,19 +167,15 @@ bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_mar
                              const json_t *line)
 {
     bool is_found_again = false;
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
+    DR_EACH_PLACE (place, m->nearby) {
         bool finds =
-            erasure_place_does(place, "delete") && erasure_place_has_table(place, item->row->table);
-        json_t *match = finds ? json_object_get(place, "match") : NULL;
-        const char *path = NULL;
-        json_t *ignored = NULL;
-        json_object_foreach(match, path, ignored)
-        {
-            if (differs_at(line, path)) {
+            place->action == ERASURE_DELETE && erasure_place_has_table(place, item->row->table);
+        DR_EACH_FIELD (f, finds ? place->match : NULL) {
+            if (differs_at(line, f->path)) {
                 return false;
             }
-            finds = finds && !is_key(place, path, line, false) && erasure_item_has(item, path);
+            finds =
+                finds && !is_key(place, f->path, line, false) && erasure_item_has(item, f->path);
         }
         is_found_again |= finds;
     }
@@ -206,10 +202,10 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
     return false;
 }
 
-static bool gives_values(const json_t *place, const struct dr_archived_table *table)
+static bool gives_values(const struct erasure_place *place, const struct dr_archived_table *table)
 {
-    return erasure_place_does(place, "delete") && erasure_place_has_table(place, table) &&
-           json_object_size(json_object_get(place, "gives")) > 0;
+    return place->action == ERASURE_DELETE && erasure_place_has_table(place, table) &&
+           erasure_first(place->gives) != NULL;
 }
 
 /* Adds the values by which other items were found from this one. Those that may be anybody's, such
@@ -217,37 +213,29 @@ static bool gives_values(const json_t *place, const struct dr_archived_table *ta
 static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const json_t *line)
 {
     DR_AUTO(json) json_t *values = json_object();
-    DR_AUTO(json) json_t *parts = json_object();
+    DR_AUTO(set) struct dr_set parts = {0};
     const bool is_key_free = dr_lost_has_cause(line, DR_REJECT_UNIQUE_TAKEN);
     struct gift g = {.item = item, .marks = m, .values = values};
-    const char *path = NULL;
-    json_t *name = NULL;
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        json_t *gives =
-            gives_values(place, item->row->table) ? json_object_get(place, "gives") : NULL;
-        json_object_foreach(gives, path, name)
-        {
-            g.name = json_string_value(name);
-            const bool is_single = is_unique(place, path, line, true);
-            g.sets = is_single || is_key(place, path, line, true) ? m->sets : m->shared;
+    DR_EACH_PLACE (place, m->nearby) {
+        DR_EACH_FIELD (f, gives_values(place, item->row->table) ? place->gives : NULL) {
+            g.name = f->text;
+            const bool is_single = is_unique(place, f->path, line, true);
+            g.sets = is_single || is_key(place, f->path, line, true) ? m->sets : m->shared;
             g.time = is_key_free && !is_single ? KEY_IS_FREE : MAY_BE_TAKEN;
-            (void)erasure_item_values(item, path, take_gift, &g);
-            if (is_key(place, path, line, false) || is_unique(place, path, line, false)) {
-                (void)json_object_set(parts, g.name, json_true());
+            (void)erasure_item_values(item, f->path, take_gift, &g);
+            if (is_key(place, f->path, line, false) || is_unique(place, f->path, line, false)) {
+                (void)dr_set_add_text(&parts, g.name);
             }
         }
     }
     g.time = MAY_BE_TAKEN;
     g.sets = m->sets;
-    for (size_t i = 0; i < json_array_size(m->places); i++) {
-        const json_t *place = json_array_get(m->places, i);
-        const json_t *members = json_object_get(place, "together");
+    DR_EACH_PLACE (place, m->places) {
         DR_AUTO(str) struct dr_str names = {0};
         DR_AUTO(str) struct dr_str all = {0};
         bool has_part = false;
-        for (size_t k = 0; k < json_array_size(members); k++) {
-            has_part |= dr_json_get_flag(parts, json_string_value(json_array_get(members, k)));
+        for (size_t k = 0; k < place->together.count; k++) {
+            has_part |= dr_set_has_text(&parts, place->together.name[k]);
         }
         if (has_part && erasure_join(place, values, &names, &all)) {
             g.name = dr_str_text(&names);
@@ -289,8 +277,8 @@ static enum dr_code mark_part(struct dr_queue *q, struct erasure_marks *m, const
     DR_TRY(erasure_marks_aim_at(m, q, &part, &is_nearby, err));
     DR_TRY(dr_look_open_whole(q, &part, &rows, err));
     for (uint32_t t = 0; t < dr_rows_table_count(rows); t++) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            is_source |= gives_values(json_array_get(m->nearby, i), dr_rows_table_at(rows, t));
+        DR_EACH_PLACE (place, m->nearby) {
+            is_source |= gives_values(place, dr_rows_table_at(rows, t));
         }
     }
     const enum dr_code rc = is_source ? mark_rows(m, rows, named, err) : DR_OK;

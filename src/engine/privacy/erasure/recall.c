@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/privacy/erasure/erasure_private.h"
 
 struct dr_recall {
@@ -58,8 +59,8 @@ void dr_recall_destroy(struct dr_recall *r)
 bool dr_recall_is_needed(const struct dr_recall *r, const struct dr_recall_place *place)
 {
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(place->places); i++) {
-            if (erasure_place_may_fit(json_array_get(place->places, i), m)) {
+        DR_EACH_PLACE (way, place->places) {
+            if (erasure_place_may_fit(way, m)) {
                 return true;
             }
         }
@@ -86,12 +87,11 @@ static bool take_part(void *arg, const char *value, size_t bytes)
 /* {IDENTIFIER: VALUE} for the columns of the key. NULL unless all of them are identifiers. */
 static json_t *read_key(const struct dr_recall_place *place, struct erasure_item *item)
 {
-    const json_t *gives = json_object_get(json_array_get(place->places, 0), "gives");
     struct key_part part = {.values = json_object()};
-    bool is_whole = json_array_size(place->key) > 0;
-    for (size_t i = 0; is_whole && i < json_array_size(place->key); i++) {
-        const char *column = json_string_value(json_array_get(place->key, i));
-        part.name = dr_json_get_text(gives, column);
+    bool is_whole = place->key.count > 0;
+    for (size_t i = 0; is_whole && i < place->key.count; i++) {
+        const char *column = place->key.name[i];
+        part.name = erasure_text(place->places->gives, column);
         is_whole = part.name != NULL && erasure_item_values(item, column, take_part, &part);
     }
     item->has_failed |= part.has_failed;
@@ -124,13 +124,10 @@ static bool has_values(const struct erasure_marks *m, json_t *values)
 /* An older record, or one of another map, may not have collected the keys of this table. */
 static bool collects(const struct erasure_marks *m, json_t *key)
 {
-    const char *column = NULL;
-    json_t *name = NULL;
     bool does = false;
-    for (size_t i = 0; i < json_array_size(m->places); i++) {
-        json_object_foreach(json_object_get(json_array_get(m->places, i), "gives"), column, name)
-        {
-            does |= json_object_get(key, json_string_value(name)) != NULL;
+    DR_EACH_PLACE (place, m->places) {
+        DR_EACH_FIELD (f, place->gives) {
+            does |= json_object_get(key, f->text) != NULL;
         }
     }
     return does;
@@ -171,8 +168,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
                       bool *is_spared_out)
 {
     bool is_theirs = false;
-    for (size_t i = 0; i < json_array_size(place->places); i++) {
-        const json_t *way = json_array_get(place->places, i);
+    DR_EACH_PLACE (way, place->places) {
         if (!erasure_item_fits(item, m, way) && !item->is_successor) {
             continue;
         }
@@ -184,7 +180,7 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         }
         is_theirs = true;
         note_values(r, r->confirmed, item->fitting);
-        if (!erasure_place_does(way, "keep")) {
+        if (way->action != ERASURE_KEEP) {
             note_found(r, item->fitting);
         }
     }
@@ -194,8 +190,8 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
 enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *place,
                              const struct dr_archived_row *row, struct dr_err *err)
 {
-    const json_t *first = json_array_get(place->places, 0);
-    const bool was_deleted = erasure_place_does(first, "delete");
+    const struct erasure_place *first = place->places;
+    const bool was_deleted = first->action == ERASURE_DELETE;
     struct erasure_item item = {.row = row};
     DR_AUTO(json) json_t *key = read_key(place, &item);
     bool is_theirs = false;
@@ -203,7 +199,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
         is_theirs = judge_fit(r, place, m, &item, key, &is_spared) || is_theirs;
         is_new = is_new || (key != NULL && has_values(m, key) &&
-                            (was_deleted || (erasure_place_does(first, "keep") &&
+                            (was_deleted || (first->action == ERASURE_KEEP &&
                                              erasure_item_names_other(&item, m, first))));
     }
     if (is_theirs || is_new) {
@@ -212,7 +208,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
             json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
-        erasure_listing_add(&r->spared, dr_json_get_text(first, "name"), json_string_value(value));
+        erasure_listing_add(&r->spared, first->name, json_string_value(value));
     }
     item.has_failed |= r->has_failed;
     return erasure_item_fini(&item, err);
@@ -292,18 +288,18 @@ bool dr_recall_is_empty(const struct dr_recall *r)
 }
 
 /* The identifier under which a place records those columns. Another map may have named it. */
-static const char *name_columns(const json_t *place, const json_t *columns, struct dr_str *name)
+static const char *name_columns(const struct erasure_place *place, struct erasure_names columns,
+                                struct dr_str *name)
 {
     dr_str_clear(name);
-    for (size_t i = 0; i < json_array_size(columns); i++) {
-        const char *column = json_string_value(json_array_get(columns, i));
-        const json_t *given = json_object_get(json_object_get(place, "gives"), column);
-        const json_t *match = json_object_get(json_object_get(place, "match"), column);
+    for (size_t i = 0; i < columns.count; i++) {
+        const char *given = erasure_text(place->gives, columns.name[i]);
+        const char *match = dr_or_empty(erasure_text(place->match, columns.name[i]));
         dr_str_add(name, i > 0 ? "\n" : "");
-        if (json_is_string(given)) {
-            dr_str_add(name, json_string_value(given));
-        } else if (json_string_length(match) > 2) { /* {NAME} */
-            dr_str_addn(name, json_string_value(match) + 1, json_string_length(match) - 2);
+        if (given != NULL) {
+            dr_str_add(name, given);
+        } else if (strlen(match) > 2) { /* {NAME} */
+            dr_str_addn(name, match + 1, strlen(match) - 2);
         }
     }
     return dr_str_text(name);
@@ -327,23 +323,19 @@ static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const 
     }
 }
 
-enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared, json_t *values,
-                            json_t *picked, struct dr_err *err)
+enum dr_code dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is_shared,
+                            json_t *values, json_t *picked, struct dr_err *err)
 {
-    const struct erasure_origin origin = {.url = dr_json_get_text(at, "store"),
-                                          .database_id = dr_json_get_text(at, "database_id")};
+    const struct erasure_origin origin = {.url = at->store, .database_id = at->database_id};
     DR_AUTO(str) struct dr_str name = {0};
-    bool is_any = false;
-    const enum dr_code rc = erasure_marks_aim(r->list, &origin, &is_any, err);
-    for (const struct erasure_marks *m = r->list; rc == DR_OK && m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            if (json_equal(json_object_get(place, "table"), json_object_get(at, "table")) &&
-                (is_shared || erasure_place_does(place, "delete"))) {
-                pick_from(r, m, name_columns(place, json_object_get(at, "columns"), &name),
-                          is_shared, values, picked);
+    (void)erasure_marks_aim(r->list, &origin);
+    for (const struct erasure_marks *m = r->list; m != NULL; m = m->next) {
+        DR_EACH_PLACE (place, m->nearby) {
+            if (at->table != NULL && dr_is_same_text(place->table, at->table) &&
+                (is_shared || place->action == ERASURE_DELETE)) {
+                pick_from(r, m, name_columns(place, at->columns, &name), is_shared, values, picked);
             }
         }
     }
-    return r->has_failed ? dr_fail_text(err) : rc;
+    return r->has_failed ? dr_fail_text(err) : DR_OK;
 }

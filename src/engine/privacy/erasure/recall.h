@@ -10,13 +10,14 @@
 #pragma once
 
 #include "archive/rows/rows.h"
+#include "engine/privacy/marks/place.h"
 #include "engine/queue/queue.h"
 
 struct dr_recall;
 
 struct dr_recall_place {
-    const json_t *places; /* an array of erasure.h: the ways in which one table is matched */
-    const json_t *key;    /* the columns of its key, or NULL */
+    struct erasure_place *places; /* the ways in which one table is matched */
+    struct erasure_names key;     /* the columns of its key */
     bool starts_at_identity;
 };
 
@@ -41,7 +42,8 @@ DR_MUST enum dr_code dr_recall_create_undoable(struct dr_queue *q, struct dr_rec
                                                struct dr_err *err);
 bool dr_recall_is_empty(const struct dr_recall *r); /* accepts NULL */
 /* Adds to `picked` the keys of `values` that their deleted items had in some columns; with
- * `is_shared`, those that they shared with somebody else. `at` has "store", "database_id" and
- * "table" as a place does, and "columns". Several values are joined by line breaks. */
-DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const json_t *at, bool is_shared,
-                                    json_t *values, json_t *picked, struct dr_err *err);
+ * `is_shared`, those that they shared with somebody else. `at` has a store, database_id, table and
+ * those columns. Several values are joined by line breaks. */
+DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const struct erasure_place *at,
+                                    bool is_shared, json_t *values, json_t *picked,
+                                    struct dr_err *err);

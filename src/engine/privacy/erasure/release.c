@@ -3,29 +3,29 @@
  * that a combination with one of them, such as a tenant, still names the others. Also finds
  * the people whom a rollback could not restore. Any thread. */
 #include "base/json_build.h"
+#include "base/words.h"
 #include "engine/operation/stored.h"
 #include "engine/privacy/erasure/erasure_private.h"
 #include "engine/undo/conflicts.h"
 
 enum { TRIES_MAX = 8 };
 
-static bool leads_to_items(const json_t *place)
+static bool leads_to_items(const struct erasure_place *place)
 {
-    return dr_json_get_flag(place, "person") &&
-           json_object_size(json_object_get(place, "gives")) > 0;
+    return place->is_person && erasure_first(place->gives) != NULL;
 }
 
 /* A newsletter has one row for each person too, but that row is not the person's account. Without
  * a better place, as in a record of version 0.3.0, the first one counts. */
-static bool holds_people(const struct erasure_marks *m, const json_t *place)
+static bool holds_people(const struct erasure_marks *m, const struct erasure_place *place)
 {
-    for (size_t i = 0; i < json_array_size(m->places); i++) {
-        if (leads_to_items(json_array_get(m->places, i))) {
+    DR_EACH_PLACE (other, m->places) {
+        if (leads_to_items(other)) {
             return leads_to_items(place);
         }
     }
-    return json_equal(json_object_get(place, "name"),
-                      json_object_get(json_array_get(m->places, 0), "name"));
+    return m->places != NULL && place->name != NULL &&
+           dr_is_same_text(place->name, m->places->name);
 }
 
 static void take_conflict(void *named, const json_t *line)
@@ -43,16 +43,14 @@ static enum dr_code find_people(const struct erasure_marks *record, struct dr_ro
     enum dr_code rc = DR_OK;
     while (rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK && row != NULL) {
         struct erasure_item item = {.row = row};
-        for (size_t i = 0; i < json_array_size(record->nearby); i++) {
-            const json_t *place = json_array_get(record->nearby, i);
+        DR_EACH_PLACE (place, record->nearby) {
             const bool fits =
                 holds_people(record, place) && erasure_item_fits(&item, record, place);
             const json_t *line = fits ? erasure_named_find(conflicts, &item) : NULL;
             const bool is_back =
                 fits &&
                 (line == NULL || (wants_stranded && erasure_is_only_changed(&item, record, line)));
-            if (wants_stranded ? fits && !is_back && erasure_place_does(place, "delete")
-                               : is_back) {
+            if (wants_stranded ? fits && !is_back && place->action == ERASURE_DELETE : is_back) {
                 erasure_trace_fit(back, &item);
             }
         }

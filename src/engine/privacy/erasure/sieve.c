@@ -146,8 +146,8 @@ static enum dr_code load_marks(struct sieve *s, bool *is_any_out, struct dr_err 
     if (s->op != NULL && s->own.op_id != 0) {
         DR_TRY(erasure_add_stranded(s->queue, &s->own, s->lost, &s->list, err));
     }
-    return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err)
-                         : erasure_marks_aim(s->list, &s->origin, is_any_out, err);
+    *is_any_out = s->op == NULL && erasure_marks_aim(s->list, &s->origin);
+    return s->op != NULL ? erasure_marks_aim_at(s->list, s->queue, s->op, is_any_out, err) : DR_OK;
 }
 
 static enum dr_code load_traced_marks(struct sieve *s, bool *is_any_out, struct dr_err *err)
@@ -180,9 +180,8 @@ static enum dr_code create(struct sieve wanted, struct sieve **out, struct dr_er
 static bool has_place(const struct sieve *s, const struct dr_archived_table *table)
 {
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            if (!erasure_place_does(place, "keep") && erasure_place_has_table(place, table)) {
+        DR_EACH_PLACE (place, m->nearby) {
+            if (place->action != ERASURE_KEEP && erasure_place_has_table(place, table)) {
                 return true;
             }
         }
@@ -205,15 +204,13 @@ static bool concerns(void *arg, const struct dr_archived_table *table)
 }
 
 /* The names that an archive has for the columns. Their values are added to `id`. */
-static json_t *columns_json(const struct erasure_item *item, json_t *paths, struct dr_str *id)
+static json_t *columns_json(const struct erasure_item *item, const struct erasure_fields *paths,
+                            struct dr_str *id)
 {
-    const char *path = NULL;
-    json_t *ignored = NULL;
     json_t *names = json_array();
-    json_object_foreach(paths, path, ignored)
-    {
+    DR_EACH_FIELD (f, paths) {
         uint32_t at = 0;
-        const struct dr_value *value = erasure_item_column(item, path, &at);
+        const struct dr_value *value = erasure_item_column(item, f->path, &at);
         if (value != NULL) {
             dr_json_push(&names, json_string(item->row->table->shape.column[at].name));
             dr_values_encode(value, 1, id);
@@ -223,29 +220,26 @@ static json_t *columns_json(const struct erasure_item *item, json_t *paths, stru
 }
 
 /* A reader gets the row without the mention. An undo has frames of its own, so it gets a note. */
-static void clear_mention(struct sieve *s, struct erasure_item *item, const json_t *place)
+static void clear_mention(struct sieve *s, struct erasure_item *item,
+                          const struct erasure_place *place)
 {
     char name[NAME_BYTES];
     struct dr_str id = {0}, unused = {0};
-    json_t *clears = json_object_get(place, "clears");
-    const char *path = NULL;
-    json_t *ignored = NULL;
     (void)snprintf(name, sizeof name, "%p %d", (const void *)place, item->is_after);
-    DR_AUTO(json) json_t *columns = columns_json(item, json_object_get(place, "match"), &id);
+    DR_AUTO(json) json_t *columns = columns_json(item, place->match, &id);
     if (s->mentions != NULL && json_object_get(s->mentions, name) == NULL) {
         (void)json_object_set_new(s->mentions, name,
                                   json_pack("{s:s, s:s*, s:O, s:o, s:{}}", "table",
                                             item->row->table->shape.table, "into", s->into,
                                             "columns", columns, "clears",
-                                            columns_json(item, clears, &unused), "values"));
+                                            columns_json(item, place->clears, &unused), "values"));
     }
     json_t *values = json_object_get(json_object_get(s->mentions, name), "values");
     item->has_failed |= s->mentions != NULL && json_object_setn_nocheck(values, dr_str_text(&id),
                                                                         id.len, json_true()) != 0;
-    json_object_foreach(clears, path, ignored)
-    {
+    DR_EACH_FIELD (f, place->clears) {
         uint32_t at = 0;
-        struct dr_value *value = (struct dr_value *)erasure_item_column(item, path, &at);
+        struct dr_value *value = (struct dr_value *)erasure_item_column(item, f->path, &at);
         if (value != NULL) {
             *value = (struct dr_value){.type = DR_V_NULL};
         }
@@ -310,10 +304,8 @@ static bool clear_mentions(struct sieve *s, struct erasure_item *item)
     const bool is_document = item->row->table->kind == DR_ARCHIVED_DOCUMENT;
     DR_AUTO(json) json_t *paths = is_document ? json_array() : NULL;
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            const bool fits =
-                erasure_place_does(place, "clear") && erasure_item_fits(item, m, place);
+        DR_EACH_PLACE (place, m->nearby) {
+            const bool fits = place->action == ERASURE_CLEAR && erasure_item_fits(item, m, place);
             has_any |= fits;
             if (fits && is_document) {
                 erasure_item_locate(item, m, place, paths);
@@ -365,9 +357,9 @@ static enum dr_code judge(struct sieve *s, const struct dr_archived_row *row,
     enum dr_code rc = DR_OK;
     *out = ERASURE_OTHER;
     for (const struct erasure_marks *m = s->list; rc == DR_OK && m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby) && *out != ERASURE_THEIRS; i++) {
-            const json_t *place = json_array_get(m->nearby, i);
-            if (!erasure_place_does(place, "keep") && !erasure_place_does(place, "clear")) {
+        DR_EACH_PLACE (place, m->nearby) {
+            if (*out != ERASURE_THEIRS && place->action != ERASURE_KEEP &&
+                place->action != ERASURE_CLEAR) {
                 enum erasure_owner owner = erasure_item_owner(&item, s->list, m, place);
                 *out = owner > *out ? owner : *out;
                 owner = after.is_after ? erasure_item_owner(&after, s->list, m, place) : owner;
@@ -488,27 +480,23 @@ static enum dr_code report_all(const struct sieve *s, const struct dr_step_env *
 }
 
 /* An erasure that came after a migration knows the table by its new name. */
-static bool follow_rename(const struct sieve *s, const struct dr_archived_table *table)
+static void follow_rename(const struct sieve *s, const struct dr_archived_table *table)
 {
     struct dr_archived_table today = *table;
     const char *name = table->shape.schema == NULL
                            ? NULL
                            : dr_fit_table_name(&(struct dr_fit_place){s->fit, table->shape.schema,
                                                                       table->shape.table, NULL});
-    bool is_good = true;
     for (const struct erasure_marks *m = s->list; name != NULL && m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            json_t *place = json_array_get(m->nearby, i);
+        DR_EACH_PLACE (place, m->nearby) {
             today.shape.table = name;
             const bool is_named = erasure_place_has_table(place, &today);
             today.shape.table = strchr(name, '.') != NULL ? strchr(name, '.') + 1 : name;
             if (is_named || erasure_place_has_table(place, &today)) {
-                is_good &=
-                    json_object_set_new(place, "archived_as", json_string(table->shown)) == 0;
+                place->archived_as = dr_arena_strdup(m->arena, table->shown);
             }
         }
     }
-    return is_good;
 }
 
 static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct dr_choice *out,
@@ -518,9 +506,7 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     bool is_concerned = false;
     enum dr_code rc = DR_OK;
     for (uint32_t i = 0; i < dr_rows_table_count(rows); i++) {
-        if (!follow_rename(s, dr_rows_table_at(rows, i))) {
-            return dr_fail_text(err);
-        }
+        follow_rename(s, dr_rows_table_at(rows, i));
         is_concerned = is_concerned || concerns(s, dr_rows_table_at(rows, i));
     }
     while (is_concerned && rc == DR_OK && (rc = dr_rows_next(rows, &row, err)) == DR_OK &&
@@ -541,13 +527,10 @@ static enum dr_code list_rejected(struct sieve *s, struct dr_rows *rows, struct 
     return rc;
 }
 
-static void add_columns(json_t *paths, struct dr_str *out)
+static void add_columns(const struct erasure_fields *paths, struct dr_str *out)
 {
-    const char *path = NULL;
-    json_t *ignored = NULL;
-    json_object_foreach(paths, path, ignored)
-    {
-        dr_str_addf(out, "\"%s\" \"%.*s\" ", path, (int)strcspn(path, "."), path);
+    DR_EACH_FIELD (f, paths) {
+        dr_str_addf(out, "\"%s\" \"%.*s\" ", f->path, (int)strcspn(f->path, "."), f->path);
     }
 }
 
@@ -555,9 +538,9 @@ static void list_personal(const struct sieve *s, struct dr_str *out)
 {
     dr_str_clear(out);
     for (const struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            add_columns(json_object_get(json_array_get(m->nearby, i), "match"), out);
-            add_columns(json_object_get(json_array_get(m->nearby, i), "clears"), out);
+        DR_EACH_PLACE (place, m->nearby) {
+            add_columns(place->match, out);
+            add_columns(place->clears, out);
         }
     }
 }

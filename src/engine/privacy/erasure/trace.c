@@ -6,6 +6,7 @@
 
 #include "archive/keys/keys.h"
 #include "base/hash.h"
+#include "base/words.h"
 #include "engine/kind.h"
 #include "engine/operation/steer.h"
 #include "engine/operation/stored.h"
@@ -172,10 +173,10 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
 
 static void add_combinations(struct gift *g)
 {
-    for (size_t i = 0; i < json_array_size(g->marks->places); i++) {
+    DR_EACH_PLACE (place, g->marks->places) {
         DR_AUTO(str) struct dr_str name = {0};
         DR_AUTO(str) struct dr_str value = {0};
-        if (erasure_join(json_array_get(g->marks->places, i), g->values, &name, &value)) {
+        if (erasure_join(place, g->values, &name, &value)) {
             add_value(g, dr_str_text(&name), dr_str_text(&value), value.len);
         }
     }
@@ -197,10 +198,9 @@ static void note_live(struct gift *g, const char *name, int64_t op_id)
 }
 
 static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_live,
-                       struct erasure_marks *m, struct erasure_item *item, const json_t *place)
+                       struct erasure_marks *m, struct erasure_item *item,
+                       const struct erasure_place *place)
 {
-    json_t *gives = json_object_get(place, "gives");
-    const char *key = dr_json_get_text(place, "key");
     const bool is_erased = dr_uid_is_private(op->uid) && op->status != DR_O_ROLLED_BACK;
     struct gift g = {.marks = m,
                      .plain = t->plain,
@@ -208,39 +208,36 @@ static void take_gifts(struct tracing *t, const struct dr_op *op, bool may_be_li
                      .shared = t->noticed.shared,
                      .live = is_erased ? NULL : t->noticed.live,
                      .doubted_op = &t->noticed.doubted_op,
-                     .name = dr_json_get_text(gives, key),
-                     .place = dr_json_get_text(place, "name"),
+                     .name = erasure_text(place->gives, place->key),
+                     .place = place->name,
                      .pass = t->pass,
                      .at = item->at,
                      .values = json_object()};
-    const char *path = NULL;
-    json_t *name = NULL;
     if (t->pass == PASS_OTHERS && g.name != NULL) {
-        (void)erasure_item_values(item, key, take_key, &g);
+        (void)erasure_item_values(item, place->key, take_key, &g);
     }
-    json_object_foreach(t->pass == PASS_OWN ? gives : json_object_get(place, "shares"), path, name)
-    {
-        g.name = json_string_value(name);
+    DR_EACH_FIELD (f, t->pass == PASS_OWN ? place->gives : place->shares) {
+        g.name = f->text;
         if (g.name != NULL) {
-            (void)erasure_item_values(item, path, take_gift, &g);
+            (void)erasure_item_values(item, f->path, take_gift, &g);
         }
     }
     add_combinations(&g);
-    if (t->pass == PASS_OWN && dr_json_get_flag(place, "person")) {
-        note_live(&g, dr_json_get_text(gives, key), may_be_live ? op->id : 0);
+    if (t->pass == PASS_OWN && place->is_person) {
+        note_live(&g, erasure_text(place->gives, place->key), may_be_live ? op->id : 0);
     }
     item->has_failed |= g.has_failed;
     json_decref(g.values);
 }
 
-static bool has_gifts(const json_t *place)
+static bool has_gifts(const struct erasure_place *place)
 {
-    return json_object_size(json_object_get(place, "gives")) > 0;
+    return erasure_first(place->gives) != NULL;
 }
 
-static bool gives_rows(const struct tracing *t, const json_t *place)
+static bool gives_rows(const struct tracing *t, const struct erasure_place *place)
 {
-    const char *dot = strrchr(dr_json_get_string(place, "table"), '.');
+    const char *dot = strrchr(dr_or_empty(place->table), '.');
     return t->pass == PASS_OWN && dot != NULL && strcasestr(t->updated, dot + 1) != NULL;
 }
 
@@ -251,7 +248,7 @@ static bool is_own_part(const struct dr_op *op, const struct erasure_marks *m)
 
 /* What is in the erasure's own archives was judged while it was live. */
 static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
-                      struct erasure_item *item, const json_t *place)
+                      struct erasure_item *item, const struct erasure_place *place)
 {
     struct erasure_marks alone = *m;
     alone.next = NULL;
@@ -261,7 +258,7 @@ static bool is_theirs(const struct dr_op *op, const struct erasure_marks *m,
 }
 
 static void note_lead(json_t *leads, struct erasure_item *item, const struct erasure_marks *m,
-                      const json_t *place)
+                      const struct erasure_place *place)
 {
     if (leads != NULL && erasure_item_fits(item, m, place)) {
         const json_t *value = json_object_iter_value(json_object_iter(item->fitting));
@@ -276,26 +273,22 @@ static bool take_rival(void *set, const char *value, size_t bytes)
 }
 
 /* Whether the place finds items by an identity, although an id may name another owner. */
-static bool may_have_rivals(const struct tracing *t, const json_t *place)
+static bool may_have_rivals(const struct tracing *t, const struct erasure_place *place)
 {
     return json_object_size(t->noticed.rivals) > 0 && t->pass == PASS_OWN &&
-           json_object_get(place, "distance") != NULL && !dr_json_get_flag(place, "owner");
+           place->distance != ERASURE_NO_DISTANCE && !place->names_owner;
 }
 
 static void note_rivals(struct tracing *t, const struct erasure_marks *m, struct erasure_item *item)
 {
-    const char *path = NULL;
-    json_t *template = NULL;
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *way = json_array_get(m->nearby, i);
-        json_object_foreach(json_object_get(way, "match"), path, template)
-        {
-            const char *text = json_string_value(template);
+    DR_EACH_PLACE (way, m->nearby) {
+        DR_EACH_FIELD (f, way->match) {
+            const char *text = f->text;
             json_t *set = text[0] == '{'
                               ? json_object_getn(t->noticed.rivals, text + 1, strlen(text) - 2)
                               : NULL;
             if (set != NULL && erasure_item_names_other(item, m, way)) {
-                item->has_failed |= erasure_item_values(item, path, take_rival, set);
+                item->has_failed |= erasure_item_values(item, f->path, take_rival, set);
             }
         }
     }
@@ -307,12 +300,11 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
 {
     const uint64_t before = m->added;
     bool is_stranger = t->pass == PASS_OTHERS && !is_own_part(op, m);
-    for (size_t i = 0; is_stranger && i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
-        is_stranger = erasure_place_does(place, "clear") || !is_theirs(op, m, item, place);
+    DR_EACH_PLACE (place, m->nearby) {
+        is_stranger =
+            is_stranger && (place->action == ERASURE_CLEAR || !is_theirs(op, m, item, place));
     }
-    for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-        const json_t *place = json_array_get(m->nearby, i);
+    DR_EACH_PLACE (place, m->nearby) {
         if (may_have_rivals(t, place) && erasure_item_fits(item, m, place)) {
             note_rivals(t, m, item);
         }
@@ -335,11 +327,10 @@ static enum dr_code follow_row(struct tracing *t, const struct dr_op *op, struct
 }
 
 static bool has_place(const struct tracing *t, const struct dr_archived_table *table,
-                      bool (*fits)(const struct tracing *t, const json_t *place))
+                      bool (*fits)(const struct tracing *t, const struct erasure_place *place))
 {
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->nearby); i++) {
-            const json_t *place = json_array_get(m->nearby, i);
+        DR_EACH_PLACE (place, m->nearby) {
             if (fits(t, place) && erasure_place_has_table(place, table)) {
                 return true;
             }
@@ -348,14 +339,14 @@ static bool has_place(const struct tracing *t, const struct dr_archived_table *t
     return false;
 }
 
-static bool gives_identifiers(const struct tracing *t, const json_t *place)
+static bool gives_identifiers(const struct tracing *t, const struct erasure_place *place)
 {
     return has_gifts(place) || gives_rows(t, place) || may_have_rivals(t, place);
 }
 
-static bool is_dated(const struct tracing *t, const json_t *place)
+static bool is_dated(const struct tracing *t, const struct erasure_place *place)
 {
-    return json_object_get(place, "created") != NULL;
+    return place->created != NULL;
 }
 
 /* A settled row is another person's only by its time of creation. */
@@ -432,8 +423,8 @@ static enum dr_code run_pass(struct tracing *t, enum pass pass, struct dr_err *e
 {
     bool is_needed = pass == PASS_OWN && t->updated[0] != '\0';
     for (const struct erasure_marks *m = t->list; m != NULL; m = m->next) {
-        for (size_t i = 0; i < json_array_size(m->places); i++) {
-            is_needed |= has_gifts(json_array_get(m->places, i));
+        DR_EACH_PLACE (place, m->places) {
+            is_needed |= has_gifts(place);
         }
     }
     t->pass = pass;
@@ -499,11 +490,12 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
 }
 
 enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
-                                  struct dr_recollection *r, json_t **out, struct dr_err *err)
+                                  struct erasure_place *places, struct dr_recollection *r,
+                                  json_t **out, struct dr_err *err)
 {
     struct tracing t = {.queue = q, .noticed = *r, .plain = *out = json_object()};
     DR_AUTO(marks) struct erasure_marks *marks = NULL;
-    DR_TRY(erasure_marks_draft(erasure, &marks, err));
+    DR_TRY(erasure_marks_draft(erasure, places, &marks, err));
     t.list = marks;
     const enum dr_code rc = follow_all(&t, err);
     *r = t.noticed;

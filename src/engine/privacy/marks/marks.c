@@ -3,9 +3,11 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/json_build.h"
 #include "base/secret.h"
 #include "base/url.h"
+#include "base/words.h"
 #include "engine/address/address.h"
 #include "engine/privacy/marks/marks.h"
 
@@ -284,7 +286,8 @@ static struct erasure_marks *create_marks(dr_wall_ms until)
     struct erasure_marks *m = dr_malloc(sizeof *m);
     json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
                                "reused", "shared", "bound", "again", "unowned");
-    *m = (struct erasure_marks){.sets = json_object(),
+    *m = (struct erasure_marks){.arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX),
+                                .sets = json_object(),
                                 .others = others,
                                 .former = json_object_get(others, "former"),
                                 .seen = json_object_get(others, "seen"),
@@ -320,10 +323,12 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
         same = same->next;
     }
     if (same == NULL) {
+        DR_TRY(parse_stored(m->stored.places, &m->texts, err));
+        m->places = erasure_places_parse(m->arena, m->texts);
         m->next = *list;
         *list = m;
         m = NULL;
-        return parse_stored((*list)->stored.places, &(*list)->places, err);
+        return DR_OK;
     }
     same->until = m->until > same->until ? m->until : same->until;
     return erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared) &&
@@ -333,11 +338,11 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
                : dr_fail_text(err);
 }
 
-enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
-                                 struct dr_err *err)
+enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_place *places,
+                                 struct erasure_marks **out, struct dr_err *err)
 {
     struct erasure_marks *m = *out = create_marks(INT64_MAX);
-    m->places = json_incref(json_object_get(erasure, "places"));
+    m->places = places;
     memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
     m->stored.hashes = hash_identifiers(erasure, m->stored.key);
     return m->stored.hashes == NULL ? dr_fail_text(err) : unpack_hashes(m, err);
@@ -349,73 +354,69 @@ void erasure_marks_destroy(struct erasure_marks *list)
         DR_AUTO(free) struct erasure_marks *m = list;
         list = m->next;
         dr_erasure_draft_fini(&m->stored);
-        json_decref(m->places);
+        json_decref(m->texts);
+        dr_arena_destroy(m->arena);
         json_decref(m->sets);
         json_decref(m->others);
-        json_decref(m->nearby);
+        dr_free(m->nearby);
     }
 }
 
 /* ---- stores ---- */
 
 /* User 42 of another database is somebody else. */
-static bool is_nearby(const json_t *place, const struct erasure_origin *origin)
+static bool is_nearby(const struct erasure_place *place, const struct erasure_origin *origin)
 {
-    const char *url = dr_json_get_text(place, "store");
-    const char *id = dr_json_get_text(place, "database_id");
+    const char *url = place->store, *id = place->database_id;
     return (url != NULL && origin->url != NULL && dr_url_is_same_place(url, origin->url)) ||
            (id != NULL && origin->database_id != NULL &&
             dr_identity_shares_word(id, origin->database_id));
 }
 
-enum dr_code erasure_marks_aim(struct erasure_marks *list, const struct erasure_origin *origin,
-                               bool *is_any_out, struct dr_err *err)
+bool erasure_marks_aim(struct erasure_marks *list, const struct erasure_origin *origin)
 {
-    *is_any_out = false;
+    bool is_any = false;
     for (struct erasure_marks *m = list; m != NULL; m = m->next) {
-        json_decref(m->nearby);
-        m->nearby = json_array();
-        for (size_t i = 0; origin->at <= m->until && i < json_array_size(m->places); i++) {
-            if (is_nearby(json_array_get(m->places, i), origin)) {
-                dr_json_push(&m->nearby, json_incref(json_array_get(m->places, i)));
+        size_t count = 0, room = 0;
+        dr_free(m->nearby);
+        m->nearby = NULL;
+        DR_EACH_PLACE (place, origin->at <= m->until ? m->places : NULL) {
+            if (is_nearby(place, origin)) {
+                DR_ARRAY_GROW(m->nearby, count, room);
+                m->nearby[count++] = *place;
             }
         }
-        if (m->nearby == NULL) {
-            return dr_fail_text(err);
+        for (size_t i = 0; i < count; i++) {
+            m->nearby[i].next = i + 1 < count ? &m->nearby[i + 1] : NULL;
         }
-        *is_any_out = *is_any_out || json_array_size(m->nearby) > 0;
+        is_any |= count > 0;
     }
-    return DR_OK;
+    return is_any;
 }
 
 enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q,
                                   const struct dr_op *op, bool *is_any_out, struct dr_err *err)
 {
     struct dr_undo_facts facts = {0};
-    *is_any_out = false;
     const enum dr_code rc = list == NULL ? DR_OK : dr_queue_undo_facts(q, op->id, &facts, err);
     const struct erasure_origin origin = {op->store_url, facts.store.database, op->created_at};
     json_decref(facts.fit);
-    return rc == DR_OK ? erasure_marks_aim(list, &origin, is_any_out, err) : rc;
+    *is_any_out = rc == DR_OK && erasure_marks_aim(list, &origin);
+    return rc;
 }
 
 /* With `match`, it must also compare those columns, or names with that template. */
-static bool has_place(const json_t *places, const json_t *wanted, json_t *match)
+static bool has_place(const struct erasure_place *place, const struct erasure_place *wanted,
+                      const struct erasure_fields *match)
 {
-    const json_t *table = json_object_get(wanted, "table");
-    const struct erasure_origin origin = {.url = dr_json_get_text(wanted, "store"),
-                                          .database_id = dr_json_get_text(wanted, "database_id")};
-    const char *path = NULL;
-    json_t *template = NULL;
+    const struct erasure_origin origin = {wanted->store, wanted->database_id, 0};
     bool has = false;
-    for (size_t i = 0; !has && i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i), *own = json_object_get(place, "table");
-        has = (own == table || json_equal(own, table)) && is_nearby(place, &origin);
-        json_object_foreach(has ? match : NULL, path, template)
-        {
-            const json_t *compared = json_object_get(json_object_get(place, "match"), path);
-            has &= table != NULL ? compared != NULL : json_equal(compared, template);
-            has &= erasure_place_does(wanted, "keep") || !erasure_place_does(place, "keep");
+    for (; !has && place != NULL; place = place->next) {
+        has = dr_is_same_text(place->table, wanted->table) && is_nearby(place, &origin);
+        DR_EACH_FIELD (f, has ? match : NULL) {
+            const char *compared = erasure_text(place->match, f->path);
+            has &= wanted->table != NULL ? compared != NULL : dr_is_same_text(compared, f->text);
+            has &= wanted->action == ERASURE_KEEP || place->action != ERASURE_KEEP;
         }
     }
     return has;
@@ -442,32 +443,33 @@ enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char 
         rc = read_places(q, e.id, &places, err);
     }
     *out = (struct dr_address_plan){.op_id = op_id, .at = op.created_at};
-    for (size_t i = 0; out->identity.database[0] == '\0' && i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i);
-        const char *id = dr_json_get_text(place, "database_id");
-        if (id != NULL && is_nearby(place, &(struct erasure_origin){.url = url})) {
-            dr_copy_text(out->identity.database, sizeof out->identity.database, id);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
+    DR_EACH_PLACE (place, erasure_places_parse(arena, places)) {
+        if (out->identity.database[0] == '\0' && place->database_id != NULL &&
+            is_nearby(place, &(struct erasure_origin){.url = url})) {
+            dr_copy_text(out->identity.database, sizeof out->identity.database, place->database_id);
         }
     }
     return rc;
 }
 
-enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
+enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, struct erasure_place *places,
                                    bool *has_out, struct dr_err *err)
 {
     DR_AUTO(json) json_t *own = NULL;
     const enum dr_code rc = read_places(q, id, &own, err);
     *has_out = true;
-    for (size_t i = 0; *has_out && i < json_array_size(places); i++) {
-        const json_t *place = json_array_get(places, i);
-        *has_out = has_place(own, place, json_object_get(place, "match"));
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX);
+    const struct erasure_place *recorded = erasure_places_parse(arena, own);
+    DR_EACH_PLACE (place, places) {
+        *has_out &= has_place(recorded, place, place->match);
     }
     return rc;
 }
 
 bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier)
 {
-    return has_place(m->places, json_array_get(earlier->places, 0), NULL);
+    return earlier->places != NULL && has_place(m->places, earlier->places, NULL);
 }
 
 bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,

@@ -15,7 +15,9 @@ enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier *
 struct erasure_marks {
     struct erasure_marks *next;
     struct dr_erasure_draft stored; /* the first of them */
-    json_t *places;
+    struct dr_arena *arena;
+    json_t *texts; /* the stored JSON, from which the places borrow */
+    struct erasure_place *places;
     json_t *sets;   /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
     json_t *others; /* owns the next seven, which have the form of `sets` */
     json_t *former; /* until when a key was that of somebody else's item */
@@ -23,11 +25,11 @@ struct erasure_marks {
     json_t *reused; /* values that were given out again after that */
     json_t *shared; /* values that somebody else has too */
     json_t *bound;  /* by the name of a place: identities whose item there has a known key */
-    json_t *again, *unowned; /* see erasure.h */
-    json_t *nearby;          /* the places in the store that erasure_marks_aim has named */
-    dr_wall_ms until;        /* the latest of those times */
-    uint64_t added;          /* hashes that tracing has found */
-    bool is_folded;          /* the values were hashed after erasure_fold */
+    json_t *again, *unowned;      /* see erasure.h */
+    struct erasure_place *nearby; /* copies of those in the store of erasure_marks_aim */
+    dr_wall_ms until;             /* the latest of those times */
+    uint64_t added;               /* hashes that tracing has found */
+    bool is_folded;               /* the values were hashed after erasure_fold */
 };
 /* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
 DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
@@ -47,8 +49,8 @@ bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_mar
 bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,
                          const struct erasure_marks *earlier);
 /* Marks for a record that is not stored yet. */
-DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_marks **out,
-                                         struct dr_err *err);
+DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_place *places,
+                                         struct erasure_marks **out, struct dr_err *err);
 /* Forgets what tracing has added to `sets`, and the shared values but for identities. */
 DR_MUST enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err);
 /* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
@@ -80,10 +82,8 @@ struct erasure_origin {
     const char *url, *database_id;
     dr_wall_ms at;
 };
-/* Sets `nearby` in each of the list. *is_any_out: whether any erasure can concern that archive. */
-DR_MUST enum dr_code erasure_marks_aim(struct erasure_marks *list,
-                                       const struct erasure_origin *origin, bool *is_any_out,
-                                       struct dr_err *err);
+/* Sets `nearby` in each of the list. Returns whether any erasure can concern that archive. */
+bool erasure_marks_aim(struct erasure_marks *list, const struct erasure_origin *origin);
 DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_queue *q,
                                           const struct dr_op *op, bool *is_any_out,
                                           struct dr_err *err);
@@ -92,11 +92,11 @@ DR_MUST enum dr_code erasure_marks_aim_at(struct erasure_marks *list, struct dr_
 
 struct erasure_item { /* zeroed but for the first members; release it with erasure_item_fini */
     const struct dr_archived_row *row;
-    dr_wall_ms at;         /* only erasures that were done after this count */
-    const json_t *fit;     /* the options of an undo, or NULL */
-    bool is_after;         /* an update's row is read with its new values */
-    json_t *fitting;       /* after a fit: {IDENTIFIER: VALUE} */
-    const json_t *columns; /* of the place that was tried last */
+    dr_wall_ms at;                /* only erasures that were done after this count */
+    const json_t *fit;            /* the options of an undo, or NULL */
+    bool is_after;                /* an update's row is read with its new values */
+    json_t *fitting;              /* after a fit: {IDENTIFIER: VALUE} */
+    struct erasure_names columns; /* of the place that was tried last */
     json_t *document;
     struct dr_str text;
     /* After a try of a place with "agrees": its key fits, but the other identities do not; or none
@@ -106,16 +106,16 @@ struct erasure_item { /* zeroed but for the first members; release it with erasu
     bool has_failed;
 };
 DR_MUST enum dr_code erasure_item_fini(struct erasure_item *item, struct dr_err *err);
-bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table);
-bool erasure_place_does(const json_t *place, const char *action);
+bool erasure_place_has_table(const struct erasure_place *place,
+                             const struct dr_archived_table *table);
 /* The item's value in that column, or NULL. */
 const struct dr_value *erasure_item_column(const struct erasure_item *item, const char *name,
                                            uint32_t *column_out);
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
-                       const json_t *place);
+                       const struct erasure_place *place);
 /* Whether the place has people, and the item has the key that one of the erased had at its time. */
 bool erasure_item_has_key(struct erasure_item *item, const struct erasure_marks *marks,
-                          const json_t *place);
+                          const struct erasure_place *place);
 /* Calls `take` for each value of a column or path until it returns true, and returns that. */
 typedef bool (*erasure_take)(void *arg, const char *value, size_t bytes);
 bool erasure_item_values(struct erasure_item *item, const char *path, erasure_take take, void *arg);
@@ -124,15 +124,15 @@ bool erasure_item_has(struct erasure_item *item, const char *path);
 
 /* After a fit of a document: appends the exact paths of the values that the place clears. */
 void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
-                         const json_t *place, json_t *paths);
+                         const struct erasure_place *place, json_t *paths);
 /* Whether the record has a value of every identifier that the place compares. */
-bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m);
+bool erasure_place_may_fit(const struct erasure_place *place, const struct erasure_marks *m);
 /* Whether the item has a value at the place that is nobody's of the list. */
 bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
-                              const json_t *place);
+                              const struct erasure_place *place);
 
 /* Joins the names of place.together, and their members of `values`. False if one is missing. */
-bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+bool erasure_join(const struct erasure_place *place, const json_t *values, struct dr_str *name,
                   struct dr_str *value);
 
 /* ---- owner.c ---- */
@@ -145,4 +145,5 @@ enum erasure_owner {                 /* of several matches, the last of these co
 };
 /* Whose an item is, by one of m->nearby. People of `list` do not count as other owners. */
 enum erasure_owner erasure_item_owner(struct erasure_item *item, const struct erasure_marks *list,
-                                      const struct erasure_marks *m, const json_t *place);
+                                      const struct erasure_marks *m,
+                                      const struct erasure_place *place);

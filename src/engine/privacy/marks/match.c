@@ -13,23 +13,17 @@
 
 enum { NAME_BYTES = 512, NUMBER_BYTES = 40, UUID_BYTES = 16, BINARY_BYTES_MAX = 256 };
 
-bool erasure_place_does(const json_t *place, const char *action)
+bool erasure_place_has_table(const struct erasure_place *place,
+                             const struct dr_archived_table *table)
 {
-    const char *own = dr_json_get_text(place, "action");
-    return own != NULL && strcmp(own, action) == 0;
-}
-
-bool erasure_place_has_table(const json_t *place, const struct dr_archived_table *table)
-{
-    const char *name = dr_json_get_text(place, "table");
+    const char *name = place->table;
     const char *schema = table->shape.schema != NULL ? table->shape.schema : "";
     const size_t bytes = strlen(schema);
     if (name == NULL) {
         return table->kind == DR_ARCHIVED_KEY || table->kind == DR_ARCHIVED_OBJECT;
     }
-    const char *former = dr_json_get_text(place, "archived_as");
     return strcmp(name, table->shape.table) == 0 ||
-           (former != NULL && strcmp(former, table->shown) == 0) ||
+           (place->archived_as != NULL && strcmp(place->archived_as, table->shown) == 0) ||
            (strncmp(name, schema, bytes) == 0 && name[bytes] == '.' &&
             strcmp(name + bytes + 1, table->shape.table) == 0);
 }
@@ -132,7 +126,7 @@ const struct dr_value *erasure_item_column(const struct erasure_item *item, cons
     const bool is_nameless = shape->column_count > 0 && shape->column[0].type == NULL &&
                              strcmp(shape->column[0].name, "column_1") == 0;
     for (uint32_t i = 0; i < shape->column_count; i++) {
-        const char *listed = json_string_value(json_array_get(item->columns, i));
+        const char *listed = i < item->columns.count ? item->columns.name[i] : NULL;
         const char *own = is_nameless && listed != NULL ? listed : shape->column[i].name;
         const char *renamed =
             item->fit == NULL || shape->schema == NULL ? NULL : dr_fit_column_name(&fit, own);
@@ -260,13 +254,10 @@ static bool has_sets_for(const struct erasure_marks *m, const char *template)
     return true;
 }
 
-bool erasure_place_may_fit(const json_t *place, const struct erasure_marks *m)
+bool erasure_place_may_fit(const struct erasure_place *place, const struct erasure_marks *m)
 {
-    const char *path = NULL;
-    json_t *template = NULL;
-    json_object_foreach(json_object_get(place, "match"), path, template)
-    {
-        if (!has_sets_for(m, json_string_value(template))) {
+    DR_EACH_FIELD (f, place->match) {
+        if (!has_sets_for(m, f->text)) {
             return false;
         }
     }
@@ -368,12 +359,11 @@ static bool take_attempt(void *arg, const char *value, size_t bytes)
     return fits(a, a->template, value, bytes);
 }
 
-bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name,
+bool erasure_join(const struct erasure_place *place, const json_t *values, struct dr_str *name,
                   struct dr_str *value)
 {
-    const json_t *names = json_object_get(place, "together");
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *own = json_string_value(json_array_get(names, i));
+    for (size_t i = 0; i < place->together.count; i++) {
+        const char *own = place->together.name[i];
         const char *text = dr_json_get_text(values, own);
         if (text == NULL) {
             return false;
@@ -381,11 +371,11 @@ bool erasure_join(const json_t *place, const json_t *values, struct dr_str *name
         dr_str_addf(name, "%s%s", i > 0 ? "\n" : "", own);
         dr_str_addf(value, "%s%s", i > 0 ? "\n" : "", text);
     }
-    return json_array_size(names) > 0;
+    return place->together.count > 0;
 }
 
 /* One person's tenant with another's id is a third person. */
-static bool is_one_person(const struct attempt *a, const json_t *place)
+static bool is_one_person(const struct attempt *a, const struct erasure_place *place)
 {
     DR_AUTO(str) struct dr_str name = {0};
     DR_AUTO(str) struct dr_str value = {0};
@@ -404,25 +394,22 @@ bool erasure_item_has(struct erasure_item *item, const char *path)
 }
 
 /* Keys are given out again, so one of the item's other identities must be the person's too. */
-static bool agrees(struct attempt *a, const json_t *place)
+static bool agrees(struct attempt *a, const struct erasure_place *place)
 {
     struct erasure_item *item = a->item;
-    const char *path = NULL;
-    json_t *name = NULL;
     bool has_value = false, has_record = false;
-    json_object_foreach(json_object_get(place, "agrees"), path, name)
-    {
+    DR_EACH_FIELD (f, place->agrees) {
         char template[NAME_BYTES];
-        (void)snprintf(template, sizeof template, "{%s}", json_string_value(name));
+        (void)snprintf(template, sizeof template, "{%s}", f->text);
         a->template = template;
-        if (erasure_item_values(item, path, take_attempt, a)) {
+        if (erasure_item_values(item, f->path, take_attempt, a)) {
             a->template = NULL;
             return true;
         }
         a->template = NULL;
-        if (erasure_item_has(item, path)) {
+        if (erasure_item_has(item, f->path)) {
             has_value = true;
-            has_record |= json_object_get(a->marks->sets, json_string_value(name)) != NULL;
+            has_record |= json_object_get(a->marks->sets, f->text) != NULL;
         }
     }
     item->is_unconfirmed = has_value && !has_record;
@@ -437,29 +424,27 @@ static bool take_member(void *arg, const char *value, size_t bytes)
 }
 
 bool erasure_item_has_key(struct erasure_item *item, const struct erasure_marks *marks,
-                          const json_t *place)
+                          const struct erasure_place *place)
 {
-    const char *key = dr_json_get_text(place, "key");
-    struct attempt a = {.item = item,
-                        .marks = marks,
-                        .template = dr_json_get_text(json_object_get(place, "gives"), key)};
-    item->columns = json_object_get(place, "columns");
-    return a.template != NULL && dr_json_get_flag(place, "person") &&
+    const char *key = place->key;
+    struct attempt a = {.item = item, .marks = marks, .template = erasure_text(place->gives, key)};
+    item->columns = place->columns;
+    return a.template != NULL && place->is_person &&
            erasure_place_has_table(place, item->row->table) &&
            erasure_item_values(item, key, take_member, &a);
 }
 
 /* Two people may have one address. Once the person's own item is known, its key decides. */
-static bool has_other_key(struct attempt a, const json_t *place)
+static bool has_other_key(struct attempt a, const struct erasure_place *place)
 {
     char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
-    const char *key = dr_json_get_text(place, "key");
-    const json_t *bound = json_object_get(a.marks->bound, dr_json_get_text(place, "name"));
+    const char *key = place->key;
+    const json_t *bound = json_object_get(a.marks->bound, place->name);
     const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
     if (bound == NULL || key == NULL || a.item->at == 0) {
         return false;
     }
-    (void)snprintf(name, sizeof name, "%s.%s", dr_json_get_text(place, "name"), key);
+    (void)snprintf(name, sizeof name, "%s.%s", place->name, key);
     (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
                        hash);
     a.template = name;
@@ -468,23 +453,18 @@ static bool has_other_key(struct attempt a, const json_t *place)
 }
 
 bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *marks,
-                       const json_t *place)
+                       const struct erasure_place *place)
 {
-    struct attempt a = {
-        .item = item, .marks = marks, .is_part = json_object_get(place, "together") != NULL};
-    json_t *match = json_object_get(place, "match");
-    const char *path = NULL;
-    json_t *template = NULL;
+    struct attempt a = {.item = item, .marks = marks, .is_part = place->together.count > 0};
     item->is_successor = item->is_unconfirmed = false;
     if (!erasure_place_has_table(place, item->row->table)) {
         return false;
     }
     (void)json_object_clear(item->fitting);
-    item->columns = json_object_get(place, "columns");
-    json_object_foreach(match, path, template)
-    {
-        a.template = json_string_value(template);
-        if (a.template == NULL || !erasure_item_values(item, path, take_attempt, &a)) {
+    item->columns = place->columns;
+    DR_EACH_FIELD (f, place->match) {
+        a.template = f->text;
+        if (a.template == NULL || !erasure_item_values(item, f->path, take_attempt, &a)) {
             return false;
         }
     }
@@ -498,7 +478,7 @@ static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
     char hash[DR_KEYED_HASH_BYTES];
     const json_t *set =
         json_object_getn(a->marks->unowned, a->template + 1, strcspn(a->template + 1, "}"));
-    return set != NULL && json_array_size(a->marks->nearby) > 0 && a->item->at <= a->marks->until &&
+    return set != NULL && a->marks->nearby != NULL && a->item->at <= a->marks->until &&
            json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash)) != NULL;
 }
 
@@ -512,19 +492,16 @@ static bool take_stranger(void *arg, const char *value, size_t bytes)
 }
 
 bool erasure_item_names_other(struct erasure_item *item, const struct erasure_marks *list,
-                              const json_t *place)
+                              const struct erasure_place *place)
 {
-    const bool is_combined = json_object_get(place, "together") != NULL;
+    const bool is_combined = place->together.count > 0;
     bool names_other = erasure_place_has_table(place, item->row->table);
-    const char *path = NULL;
-    json_t *template = NULL;
-    json_object_foreach(json_object_get(place, "match"), path, template)
-    {
-        struct attempt a = {.item = item, .marks = list, .template = json_string_value(template)};
+    DR_EACH_FIELD (f, place->match) {
+        struct attempt a = {.item = item, .marks = list, .template = f->text};
         const erasure_take take = is_combined ? take_any : take_stranger;
         names_other = names_other && a.template != NULL &&
                       erasure_item_values(
-                          item, path, strchr(a.template, '{') != NULL ? take : take_attempt, &a);
+                          item, f->path, strchr(a.template, '{') != NULL ? take : take_attempt, &a);
     }
     for (const struct erasure_marks *m = list; names_other && is_combined && m != NULL;
          m = m->next) {
@@ -560,19 +537,16 @@ static void locate(struct attempt *a, const json_t *value, const char *path, con
 }
 
 void erasure_item_locate(struct erasure_item *item, const struct erasure_marks *marks,
-                         const json_t *place, json_t *paths)
+                         const struct erasure_place *place, json_t *paths)
 {
-    const char *path = NULL;
-    json_t *template = NULL;
-    json_object_foreach(json_object_get(place, "match"), path, template)
-    {
-        struct attempt a = {.item = item, .marks = marks, .template = json_string_value(template)};
+    DR_EACH_FIELD (f, place->match) {
+        struct attempt a = {.item = item, .marks = marks, .template = f->text};
         item->text.len = 0;
-        const json_t *cleared = json_object_get(json_object_get(place, "clears"), path);
-        const size_t end = (size_t)json_integer_value(cleared);
+        const struct erasure_field *cleared = erasure_find(place->clears, f->path);
+        const size_t end = cleared != NULL ? cleared->bytes : 0;
         if (cleared != NULL) {
-            locate(&a, item->document, path, end > 0 && end < strlen(path) ? path + end : NULL, 0,
-                   paths);
+            locate(&a, item->document, f->path,
+                   end > 0 && end < strlen(f->path) ? f->path + end : NULL, 0, paths);
         }
     }
 }

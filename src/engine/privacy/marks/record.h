@@ -3,6 +3,7 @@
  * Calls block; any thread. */
 #pragma once
 
+#include "engine/privacy/marks/place.h"
 #include "engine/queue/erasures.h"
 
 struct dr_address_plan;
@@ -15,5 +16,6 @@ DR_MUST enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
 DR_MUST enum dr_code dr_erasure_read_plan(struct dr_queue *q, int64_t op_id, const char *url,
                                           struct dr_address_plan *out, struct dr_err *err);
 /* Whether the record with that id compares the same columns as each of `places`. */
-DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id, const json_t *places,
-                                           bool *has_out, struct dr_err *err);
+DR_MUST enum dr_code dr_erasure_has_places(struct dr_queue *q, int64_t id,
+                                           struct erasure_place *places, bool *has_out,
+                                           struct dr_err *err);
