@@ -42,17 +42,12 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
                                .table = subject_record_table(s, site),
                                .columns = {.count = count, .name = (const char **)path}};
     identify_stores(s, s->archives->databases, &at);
-    if (subject_ok(s)) {
-        s->rc = dr_recall_pick(s->archives->undoable, &at, is_shared, values, picked, &s->err);
-    }
+    dr_recall_pick(s->archives->undoable, &at, is_shared, values, picked);
 }
 
 static void add_shared(struct subject_search *s, json_t *lists, const char *name, json_t *values)
 {
-    if (json_object_get(lists, name) == NULL) {
-        subject_put(s, lists, name, json_array());
-    }
-    (void)subject_have(s, json_array_extend(json_object_get(lists, name), values) == 0);
+    (void)subject_have(s, json_array_extend(subject_member(lists, name, json_array), values) == 0);
 }
 
 static bool is_shareable(const struct subject_search *s, const char *name)

@@ -43,10 +43,9 @@ static bool is_masking(const struct writer *w)
 const char *subject_shown_name(struct subject_search *s, const struct subject_site *head,
                                const struct dr_sql_table *t)
 {
-    const char *name = strcmp(t->schema, head->table->schema) == 0
-                           ? t->listed_name
-                           : dr_arena_printf(s->arena, "%s.%s", t->schema, t->listed_name);
-    return subject_have(s, name != NULL) ? name : "";
+    return strcmp(t->schema, head->table->schema) == 0
+               ? t->listed_name
+               : dr_arena_printf(s->arena, "%s.%s", t->schema, t->listed_name);
 }
 
 static json_t *names_json(const char *const *name, uint32_t count)

@@ -404,11 +404,11 @@ struct dr_set subject_links_dependents(struct subject_search *s, const struct dr
         const struct subject_link *l = s->link[i];
         const struct dr_sql_foreign_key *k = l->key;
         if (l->table == t && l->child != NULL && needs_parent(l)) {
+            DR_AUTO(json)
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
             subject_rows_each(s, t, k->child_column, k->columns.count, tuples, take_dependent,
                               &found);
-            json_decref(tuples);
         }
     }
     return found.ids;
@@ -433,11 +433,11 @@ void subject_links_check(struct subject_search *s)
         const char *column = k->child_column[k->columns.count - 1];
         struct check c = {.search = s, .link = l};
         if (may_be_in_the_way(s, l)) {
+            DR_AUTO(json)
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
             subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples,
                               count_stranger, &c);
-            json_decref(tuples);
         }
         if (c.strangers > 0 && l->is_unclear) {
             subject_fail(s, DR_REFUSED,

@@ -61,10 +61,8 @@ static void add_edge(struct judge *j, struct edge e, const struct dr_sql_table *
     if ((!e.is_mention ||
          (e.rank == SUBJECT_RANK_NAMED && subject_is_anchor(j->search, e.parent)))) {
         DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room);
-        if (subject_ok(j->search)) {
-            e.rank = e.is_mention ? SUBJECT_RANK_MENTION : e.rank;
-            j->edge[j->edge_count++] = e;
-        }
+        e.rank = e.is_mention ? SUBJECT_RANK_MENTION : e.rank;
+        j->edge[j->edge_count++] = e;
     }
 }
 
@@ -159,9 +157,6 @@ static void add_ids(struct judge *j, const struct subject_site *site, uint32_t i
     const struct dr_subject_lookup *l = &site->place->lookup[i];
     const json_t *tuples = site->values[i].tuples;
     DR_ARRAY_GROW(j->edge, j->edge_count, j->edge_room);
-    if (!subject_ok(j->search)) {
-        return;
-    }
     struct edge *e = &j->edge[j->edge_count++];
     *e = (struct edge){.holder = holder_of(site),
                        .count = 1,
@@ -584,6 +579,7 @@ static void judge_site(struct judge *j, struct subject_site *site)
         const int distance = is_looked_up && by_lookups < own->own ? by_lookups : own->own;
         const bool is_another = is_people && !is_looked_up;
         const bool is_shared = own->who != NULL && own->other <= distance;
+        DR_AUTO(json)
         json_t *other = is_another                                ? json_stringn_nocheck(id, bytes)
                         : !is_people && own->own >= SUBJECT_RANKS ? find_guest(j, site, row)
                                                                   : NULL;
@@ -600,7 +596,6 @@ static void judge_site(struct judge *j, struct subject_site *site)
                 withhold(j, site, id, bytes);
             }
         }
-        json_decref(other);
     }
 }
 
@@ -626,10 +621,10 @@ static void take_referrer(void *arg, json_t *row, const char *id, size_t bytes)
 static void read_referrers(struct subject_search *s, const struct subject_link *l, json_t *used)
 {
     const struct dr_sql_foreign_key *k = l->key;
+    DR_AUTO(json)
     json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
     subject_rows_each(s, l->table, k->child_column, k->columns.count, tuples, take_referrer,
                       &(struct referrers){s, l, used});
-    json_decref(tuples);
 }
 
 /* Whether the person's items refer to the site's rows, as a user does to an address. */

@@ -404,7 +404,7 @@ static bool is_newcomer(struct subject_search *s, const struct subject_site *sit
     bool has_key = false, has_other = false, agrees = false;
     for (uint32_t i = 0; i < site->place->lookup_count; i++) {
         const struct dr_subject_lookup *l = &site->place->lookup[i];
-        json_t *values = json_object(), *erased = json_object();
+        DR_AUTO(json) json_t *values = json_object(), *erased = json_object();
         if (subject_identity_term(l) != NULL) {
             subject_combine(s, row, &l->term[0].field, 1, values);
             subject_pick_undoable(s, site, &l->term[0].field, 1, false, values, erased);
@@ -416,8 +416,6 @@ static bool is_newcomer(struct subject_search *s, const struct subject_site *sit
             has_other |= json_object_size(values) > 0;
             agrees |= json_object_size(erased) > 0;
         }
-        json_decref(values);
-        json_decref(erased);
     }
     return has_key && has_other && !agrees;
 }
@@ -491,13 +489,12 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
     bool is_new = false;
     subject_extract(s, row, t->field, texts);
     subject_add_decoded(s, t->type <= DR_SUBJECT_INTEGER ? site : NULL, t->field, texts);
-    if (json_object_get(person, name) == NULL) {
-        subject_put(s, person, name, json_array());
-    }
+    (void)subject_member(person, name, json_array);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         json_t *values = json_object_get(person, name);
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
+        DR_AUTO(json)
         json_t *value = subject_convert(t->type, &form) ? json_string(dr_str_text(&form)) : NULL;
         if (subject_ok(s) && value != NULL && !has_value(values, dr_str_text(&form))) {
             is_new = true;
@@ -509,7 +506,6 @@ static bool learn_term(struct subject_search *s, const struct subject_site *site
                                                   : json_pack("[O, O]", values, value));
             }
         }
-        json_decref(value);
     }
     return is_new;
 }
@@ -522,7 +518,7 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
     struct subject_search *s = r->search;
     const char *identity = t->piece[0].text;
     char note[NOTE_BYTES];
-    json_t *values = json_object(), *taken = json_object();
+    DR_AUTO(json) json_t *values = json_object(), *taken = json_object();
     subject_combine(s, site->rows, &t->field, 1, values);
     subject_pick_undoable(s, site, &t->field, 1, true, values, taken);
     if (l->term_count > 1) {
@@ -541,8 +537,6 @@ static void doubt_taken(struct resolver *r, struct subject_site *site,
             }
         }
     }
-    json_decref(values);
-    json_decref(taken);
 }
 
 static bool learn(struct resolver *r, struct subject_site *site)

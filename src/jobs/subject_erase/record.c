@@ -20,10 +20,8 @@ struct recorder {
 
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site)
 {
-    const char *name = site->is_listed
-                           ? site->name
+    return site->is_listed ? site->name
                            : dr_arena_printf(s->arena, "%s/%zu", site->root->name, site->index);
-    return subject_have(s, name != NULL) ? name : "";
 }
 
 const char *subject_record_table(struct subject_search *s, const struct subject_site *site)
@@ -45,12 +43,9 @@ static const char *name_identifier(struct recorder *r, const struct subject_site
     return dr_str_text(&r->name);
 }
 
-static json_t *set_of(struct recorder *r, json_t *sets, const char *name)
+static json_t *set_of(json_t *sets, const char *name)
 {
-    if (json_object_get(sets, name) == NULL) {
-        subject_put(r->search, sets, name, json_object());
-    }
-    return json_object_get(sets, name);
+    return subject_member(sets, name, json_object);
 }
 
 /* Adds the values at `path` to the identifier r->name, as they are and in the form of `type`. */
@@ -60,7 +55,7 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
     struct subject_search *s = r->search;
     DR_AUTO(str) struct dr_str form = {0};
     DR_AUTO(json) json_t *texts = json_array();
-    json_t *set = set_of(r, r->identifiers, dr_str_text(&r->name));
+    json_t *set = set_of(r->identifiers, dr_str_text(&r->name));
     subject_extract(s, items, path, texts);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         dr_str_clear(&form);
@@ -279,9 +274,9 @@ static void note_identities(struct recorder *r, const struct subject_site *site,
     for (size_t i = 0; t->type <= DR_SUBJECT_INTEGER && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
         if (json_object_get(json_object_get(r->identifiers, name), text) == NULL) {
-            subject_put(r->search, set_of(r, r->shared, name), text, json_true());
+            subject_put(r->search, set_of(r->shared, name), text, json_true());
         } else if (!subject_compares_key(site, l)) {
-            subject_put(r->search, set_of(r, r->bound, site->name), text, json_true());
+            subject_put(r->search, set_of(r->bound, site->name), text, json_true());
         }
     }
 }
@@ -350,10 +345,10 @@ static void add_creations(struct recorder *r, const struct subject_site *site)
         const json_t *row = json_array_get(site->rows, i);
         if (dr_erasure_add_creation(dr_json_get_text(row, key), dr_json_get_text(row, site->joined),
                                     &r->text)) {
-            subject_put(r->search, set_of(r, r->bound, site->name), r->text.data, json_true());
+            subject_put(r->search, set_of(r->bound, site->name), r->text.data, json_true());
             dr_str_clear(&r->text);
             dr_str_addf(&r->text, "%s\n", dr_json_get_text(row, key));
-            subject_put(r->search, set_of(r, r->bound, site->name), r->text.data, json_true());
+            subject_put(r->search, set_of(r->bound, site->name), r->text.data, json_true());
             dr_str_clear(&r->text);
         }
     }
@@ -370,8 +365,7 @@ static void add_row_keys(struct recorder *r, const struct subject_site *site)
             const char *name = t->column[t->key.at[k]].name;
             dr_str_addf(&r->text, "\n%s", dr_json_get_string(json_array_get(site->rows, i), name));
         }
-        subject_put(r->search, set_of(r, r->identifiers, DR_ERASURE_ROWS), r->text.data,
-                    json_true());
+        subject_put(r->search, set_of(r->identifiers, DR_ERASURE_ROWS), r->text.data, json_true());
         dr_str_clear(&r->text);
     }
 }
@@ -462,7 +456,7 @@ static void drop_shared(struct recorder *r)
         json_object_foreach_safe(own, next, value, ignored)
         {
             if (json_object_get(values, value) != NULL || subject_is_placeholder(value)) {
-                subject_put(r->search, set_of(r, r->shared, name), value, json_true());
+                subject_put(r->search, set_of(r->shared, name), value, json_true());
                 (void)json_object_del(own, value);
             }
         }

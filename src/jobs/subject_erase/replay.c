@@ -194,10 +194,7 @@ static void take_found(struct subject_search *s, struct subject_erasure *e, cons
         }
         json_object_foreach(values, name, value)
         {
-            if (json_object_get(e->known, name) == NULL) {
-                subject_put(s, e->known, name, json_array());
-            }
-            subject_push(s, json_object_get(e->known, name), json_incref(value));
+            subject_push(s, subject_member(e->known, name, json_array), json_incref(value));
         }
     }
 }

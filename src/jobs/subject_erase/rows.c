@@ -222,17 +222,14 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 static void add_output(struct query *q, const struct dr_sql_column *c, const char *name,
                        bool is_wanted)
 {
-    struct subject_search *s = q->search;
     for (size_t i = 0; i < q->output_count; i++) {
         if (strcmp(q->output[i].name, name) == 0) {
             return;
         }
     }
     DR_ARRAY_GROW(q->output, q->output_count, q->output_room);
-    if (subject_ok(s)) {
-        q->output[q->output_count++] = (struct output){
-            c, name, is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c))};
-    }
+    q->output[q->output_count++] = (struct output){
+        c, name, is_wanted && (c->logical == DR_LOGICAL_JSON || is_array(q->table, c))};
 }
 
 /* A column of its own, or the one that the path begins with. */
@@ -247,9 +244,8 @@ static void add_path(struct query *q, const char *path, bool is_wanted)
     const size_t bytes = strlen(c->name);
     const char *name =
         path[bytes] == '\0' ? path : dr_arena_printf(q->search->arena, "%.*s", (int)bytes, path);
-    if (subject_have(q->search, name != NULL)) {
-        add_output(q, c, name, is_wanted || name != path);
-    }
+
+    add_output(q, c, name, is_wanted || name != path);
 }
 
 static void add_site_outputs(struct query *q, const struct subject_site *site)
@@ -581,12 +577,12 @@ static bool follow_links(struct subject_search *s, const struct subject_site *ro
             first < json_array_size(l->parent->rows) &&
             (takes_unlisted_kept || l->child->is_listed || l->child->action != DR_SUBJECT_KEEP)) {
             const struct dr_sql_foreign_key *k = l->key;
+            DR_AUTO(json)
             json_t *tuples =
                 subject_rows_tuples(s, l->parent, first, k->parent_column, k->columns.count);
             l->followed = json_array_size(l->parent->rows);
             run_by_columns((struct query){.search = s, .site = l->child, .table = l->table},
                            k->child_column, k->columns.count, tuples);
-            json_decref(tuples);
             has_moved = true;
         }
     }

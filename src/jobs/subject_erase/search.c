@@ -69,6 +69,14 @@ void subject_put(struct subject_search *s, json_t *object, const char *key, json
     (void)subject_have(s, json_object_set_new_nocheck(object, key, value) == 0);
 }
 
+json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void))
+{
+    if (json_object_get(object, key) == NULL) {
+        (void)json_object_set_new_nocheck(object, key, create());
+    }
+    return json_object_get(object, key);
+}
+
 /* ---- sites ---- */
 
 void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes)

@@ -202,6 +202,7 @@ bool subject_check(struct subject_search *s, const struct subject_site *site, en
 /* Both take the reference of `value`. */
 void subject_push(struct subject_search *s, json_t *list, json_t *value);
 void subject_put(struct subject_search *s, json_t *object, const char *key, json_t *value);
+json_t *subject_member(json_t *object, const char *key, json_t *(*create)(void)); /* if missing */
 void subject_rowset_add(void *rowset, json_t *row, const char *id, size_t bytes); /* or replaces */
 void subject_note_id(void *set, json_t *row, const char *id, size_t bytes);       /* in a dr_set */
 void subject_rowset_fini(struct subject_rowset *set);

@@ -162,19 +162,17 @@ static void add_steps(struct preparer *p, struct subject_site *site, enum subjec
     struct subject_erasure *e = p->erasure;
     struct subject_search *s = p->search;
     const bool is_again = stage == SUBJECT_STAGE_LOOK_AGAIN;
+    DR_AUTO(json)
     json_t *jobs = subject_jobs(s, site, is_again ? SUBJECT_LOOK_AGAIN : SUBJECT_ERASE);
     DR_AUTO(json) json_t *previews = is_again ? NULL : subject_jobs(s, site, SUBJECT_PREVIEW);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(jobs); i++) {
         const uint64_t estimated = is_again ? 0 : preview(p, site, json_array_get(previews, i));
         if ((is_again || estimated > 0 || site->count > site->held)) {
             DR_ARRAY_GROW(e->step, e->step_count, e->step_room);
-            if (subject_ok(s)) {
-                e->step[e->step_count++] = (struct subject_step){
-                    site, stage, json_incref(json_array_get(jobs, i)), estimated};
-            }
+            e->step[e->step_count++] =
+                (struct subject_step){site, stage, json_incref(json_array_get(jobs, i)), estimated};
         }
     }
-    json_decref(jobs);
 }
 
 /* Whether `from` comes after `to`, perhaps through others. Fills `seen`, which is zeroed. */
@@ -449,11 +447,9 @@ static void note_again(struct subject_search *s, size_t person, json_t *again)
     }
     json_object_foreach(json_array_get(s->people, person), name, value)
     {
-        if (json_object_get(again, name) == NULL) {
-            subject_put(s, again, name, json_array());
-        }
+        json_t *values = subject_member(again, name, json_array);
         if (key == NULL || strcmp(key, name) == 0) {
-            subject_extract(s, value, "", json_object_get(again, name));
+            subject_extract(s, value, "", values);
         }
     }
 }

@@ -336,9 +336,9 @@ static void note_mentions(struct subject_search *s, const struct subject_link *l
 {
     const struct dr_sql_foreign_key *k = l->key;
     struct mentions m = {.search = s, .link = l};
+    DR_AUTO(json)
     json_t *tuples = subject_rows_tuples(s, l->parent, 0, k->parent_column, k->columns.count);
     subject_rows_some(s, l->table, k, tuples, MENTIONS_MAX, count_personal, &m);
-    json_decref(tuples);
     if (m.count == 0) {
         return;
     }

@@ -12,7 +12,6 @@
  * KIND: {"values": [TEXT], "is_id", "of": THE TABLE FROM WHICH ROWS WITH THESE IDS WERE DELETED} */
 #include <inttypes.h>
 #include <string.h>
-#include <strings.h>
 
 #include "archive/rows/cell.h"
 #include "base/fault.h"
@@ -345,6 +344,7 @@ static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 /* Adds a row about the table to a list of the result. Takes `facts`. */
 static void report(struct verifier *v, const char *list, const json_t *table, json_t *facts)
 {
+    DR_AUTO(json)
     json_t *row =
         json_pack("{s:s, s:s++}", "store", dr_json_get_string(v->command, "name"), "table",
                   dr_json_get_string(table, "database"), ".", dr_json_get_string(table, "name"));
@@ -352,7 +352,6 @@ static void report(struct verifier *v, const char *list, const json_t *table, js
         &v->memory,
         json_object_update_new(row, facts) == 0 &&
             (v->is_excluding || json_array_append(json_object_get(v->result, list), row) == 0));
-    json_decref(row);
 }
 
 /* Notes a failure that another try would meet again, and returns any other. A server's message may

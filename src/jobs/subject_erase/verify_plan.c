@@ -23,18 +23,14 @@ struct planner {
     struct dr_str text;
 };
 
-static json_t *member(struct subject_search *s, json_t *object, const char *key)
+static json_t *member(json_t *object, const char *key)
 {
-    if (json_object_get(object, key) == NULL) {
-        subject_put(s, object, key, json_object());
-    }
-    return json_object_get(object, key);
+    return subject_member(object, key, json_object);
 }
 
 static const char *name_of(struct subject_search *s, const char *place, const char *path)
 {
-    const char *name = place == NULL ? path : dr_arena_printf(s->arena, "%s.%s", place, path);
-    return subject_have(s, name != NULL) ? name : "";
+    return place == NULL ? path : dr_arena_printf(s->arena, "%s.%s", place, path);
 }
 
 /* Rows may still carry a requested id after the person's own row is gone. */
@@ -72,12 +68,12 @@ static json_t *add_kind(struct planner *p, const struct subject_site *site, cons
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
         if (!subject_is_placeholder(text) && !dr_mask_is_token(text, strlen(text))) {
-            kind = member(s, p->kinds, is_address ? SUBJECT_ADDRESSES : name);
-            subject_put(s, member(s, kind, "values"), text, json_true());
+            kind = member(p->kinds, is_address ? SUBJECT_ADDRESSES : name);
+            subject_put(s, member(kind, "values"), text, json_true());
         }
         if (is_address && site == NULL &&
             !dr_outline_has_word(name, "email mail")) { /* such as a username */
-            subject_put(s, member(s, member(s, p->kinds, name), "values"), text, json_true());
+            subject_put(s, member(member(p->kinds, name), "values"), text, json_true());
         }
     }
     if (kind != NULL) {
@@ -99,8 +95,8 @@ static void add_kinds(struct planner *p)
     }
     json_object_foreach(s->other_addresses, path, ignored)
     {
-        json_t *kind = member(s, p->kinds, SUBJECT_ADDRESSES);
-        subject_put(s, member(s, kind, "values"), path, json_true());
+        json_t *kind = member(p->kinds, SUBJECT_ADDRESSES);
+        subject_put(s, member(kind, "values"), path, json_true());
     }
     for (size_t i = 0; i < s->site_count; i++) {
         const struct subject_site *site = s->site[i];
@@ -137,7 +133,7 @@ static json_t *when_json(struct planner *p, const struct subject_site *site,
         const char *rest = t->field + (c != NULL ? strlen(c->name) : 0);
         dr_unicode_fold(t->piece[0].text, strlen(t->piece[0].text), &p->text);
         if (c != NULL) {
-            subject_put(s, member(s, table, "conditions"), c->name, json_null());
+            subject_put(s, member(table, "conditions"), c->name, json_null());
         }
         if (c != NULL && *rest == '\0' && c->logical != DR_LOGICAL_BINARY) {
             (void)subject_rows_fit(site->table, t, &p->text);
@@ -162,7 +158,7 @@ static void add_term(struct planner *p, const struct subject_site *site,
     const bool is_plain = (l->term_count == 1 || l->term[1].is_constant) && t->piece_count == 1 &&
                           strlen(column) == strlen(t->field) && site->shared == 0 &&
                           (site->action == DR_SUBJECT_DELETE || site->is_mention);
-    json_t *kinds = member(s, member(s, table, "columns"), column);
+    json_t *kinds = member(member(table, "columns"), column);
     for (uint32_t i = 0; i < t->piece_count; i++) {
         const char *name = name_of(s, l->source != NULL ? l->source->name : NULL, t->piece[i].text);
         const char *kind = dr_json_get_text(p->kind_of, name);
@@ -187,7 +183,7 @@ static void add_kept(struct planner *p, const struct dr_sql_table *t, const stru
     if (count == 0) {
         return;
     }
-    json_t *columns = json_array(), *ids = member(s, table, "kept_ids");
+    json_t *columns = json_array(), *ids = member(table, "kept_ids");
     bool is_known = json_is_object(ids) && (t == NULL || t->key.count > 0) &&
                     items->count >= count && p->kept_id_count + items->count <= KEPT_IDS_MAX;
     for (uint32_t i = 0; t != NULL && i < t->key.count; i++) {
@@ -214,7 +210,7 @@ static void add_site(struct planner *p, const struct subject_site *site, json_t 
     const struct dr_subject_place *place = site->place;
     const struct dr_sql_table *t = site->table;
     const char *database = t != NULL ? t->schema : place->database != NULL ? place->database : "";
-    json_t *table = member(s, member(s, databases, database), t ? t->listed_name : place->table);
+    json_t *table = member(member(databases, database), t ? t->listed_name : place->table);
     add_kept(p, t, &site->seen.ids,
              site->action == DR_SUBJECT_DELETE || site->is_mention ? site->held : site->count,
              table);
@@ -266,14 +262,14 @@ json_t *subject_verify_commands(struct subject_search *s)
     for (size_t i = 0; subject_ok(s) && i < s->site_count; i++) {
         const struct dr_subject_place *place = s->site[i]->place;
         if (place->traits->has_outline) {
-            store = member(s, stores, place->url);
+            store = member(stores, place->url);
             subject_put(s, store, SUBJECT_RUNNER, json_string("verify"));
             subject_put(s, store, "store", json_string(place->url));
             subject_put(s, store, "name", json_string(place->store));
             subject_put(s, store, "is_sql", json_boolean(place->traits->is_sql));
-            (void)json_object_update(member(s, store, "not_personal"),
+            (void)json_object_update(member(store, "not_personal"),
                                      json_object_get(s->map->not_personal, place->store));
-            add_site(&p, s->site[i], member(s, store, "databases"));
+            add_site(&p, s->site[i], member(store, "databases"));
         }
     }
     for (size_t first = 0, count = 1; subject_ok(s) && count > 0; first += VALUES_PER_STEP) {

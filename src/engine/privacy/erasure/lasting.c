@@ -192,8 +192,7 @@ static void add_bound(struct erasure_item *item, struct erasure_marks *m,
 {
     json_t *known = find_bound(m, place, text);
     if (known == NULL && text->len <= ERASURE_VALUE_BYTES_MAX) {
-        item->has_failed |= !erasure_sets_add(m->bound, place->name, m->stored.key, text->data,
-                                              text->len, item->at);
+        erasure_sets_add(m->bound, place->name, m->stored.key, text->data, text->len, item->at);
         m->added++;
     } else if (json_integer_value(known) > item->at) {
         (void)json_integer_set(known, item->at);

@@ -195,9 +195,9 @@ static bool take_gift(void *arg, const char *value, size_t bytes)
 {
     const struct gift *g = arg;
     DR_AUTO(free) char *folded = dr_malloc(bytes + 1);
+    erasure_sets_add(g->sets, g->name, g->marks->stored.key, folded,
+                     erasure_fold(value, bytes, folded), g->time);
     g->item->has_failed |=
-        !erasure_sets_add(g->sets, g->name, g->marks->stored.key, folded,
-                          erasure_fold(value, bytes, folded), g->time) ||
         json_object_set_new(g->values, g->name, json_stringn_nocheck(value, bytes)) != 0;
     return false;
 }

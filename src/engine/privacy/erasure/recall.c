@@ -18,7 +18,6 @@ struct dr_recall {
     /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
     json_t *taken;     /* by new people */
     json_t *confirmed; /* by an item of the erased person */
-    bool has_failed;
 };
 
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
@@ -101,20 +100,15 @@ static json_t *read_key(const struct dr_recall_place *place, struct erasure_item
     return is_whole ? part.values : NULL;
 }
 
-static bool has_value(const struct erasure_marks *m, const char *name, const json_t *value)
-{
-    char hash[DR_KEYED_HASH_BYTES];
-    (void)erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
-    return json_object_get(json_object_get(m->sets, name), hash) != NULL;
-}
-
 static bool has_values(const struct erasure_marks *m, json_t *values)
 {
     const char *name = NULL;
     json_t *value = NULL;
     json_object_foreach(values, name, value)
     {
-        if (!has_value(m, name, value)) {
+        char hash[DR_KEYED_HASH_BYTES];
+        erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
+        if (!erasure_sets_have(m->sets, name, hash)) {
             return false;
         }
     }
@@ -133,7 +127,7 @@ static bool collects(const struct erasure_marks *m, json_t *key)
     return does;
 }
 
-static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
+static void note_values(json_t *sets, json_t *values)
 {
     const char *name = NULL;
     json_t *value = NULL;
@@ -142,8 +136,8 @@ static void note_values(struct dr_recall *r, json_t *sets, json_t *values)
         if (json_object_get(sets, name) == NULL) {
             (void)json_object_set_new(sets, name, json_object());
         }
-        r->has_failed |= json_object_set_new_nocheck(json_object_get(sets, name),
-                                                     json_string_value(value), json_true()) != 0;
+        (void)json_object_set_new_nocheck(json_object_get(sets, name), json_string_value(value),
+                                          json_true());
     }
 }
 
@@ -158,8 +152,7 @@ static void note_found(struct dr_recall *r, json_t *fitting)
     {
         dr_str_addf(&id, "%s\n%s\n", name, json_string_value(value));
     }
-    r->has_failed |=
-        json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting)) != 0;
+    (void)json_object_set_new_nocheck(r->found, dr_str_text(&id), json_copy(fitting));
 }
 
 /* Returns whether the item is an erased person's. */
@@ -174,12 +167,12 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         }
         if (item->is_successor || item->is_unconfirmed ||
             (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
-            note_values(r, r->taken, item->fitting);
+            note_values(r->taken, item->fitting);
             *is_spared_out = true;
             continue;
         }
         is_theirs = true;
-        note_values(r, r->confirmed, item->fitting);
+        note_values(r->confirmed, item->fitting);
         if (way->action != ERASURE_KEEP) {
             note_found(r, item->fitting);
         }
@@ -203,14 +196,13 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
                                              erasure_item_names_other(&item, m, first))));
     }
     if (is_theirs || is_new) {
-        note_values(r, is_theirs ? r->confirmed : r->taken, key);
+        note_values(is_theirs ? r->confirmed : r->taken, key);
     }
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
             json_object_size(key) == 1 ? json_object_iter_value(json_object_iter(key)) : NULL;
         erasure_listing_add(&r->spared, first->name, json_string_value(value));
     }
-    item.has_failed |= r->has_failed;
     return erasure_item_fini(&item, err);
 }
 
@@ -306,8 +298,8 @@ static const char *name_columns(const struct erasure_place *place, struct erasur
 }
 
 /* A shared value that has a time comes from an archive or a restore, and not from a live item. */
-static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const char *name,
-                      bool is_shared, json_t *values, json_t *picked)
+static void pick_from(const struct erasure_marks *m, const char *name, bool is_shared,
+                      json_t *values, json_t *picked)
 {
     char hash[DR_KEYED_HASH_BYTES];
     const json_t *set = json_object_get(is_shared ? m->shared : m->sets, name);
@@ -318,13 +310,13 @@ static void pick_from(struct dr_recall *r, const struct erasure_marks *m, const 
         const json_t *at =
             json_object_get(set, erasure_hash(m->stored.key, value, strlen(value), hash));
         if (at != NULL && (!is_shared || json_integer_value(at) == 0)) {
-            r->has_failed |= json_object_set_nocheck(picked, value, json_true()) != 0;
+            (void)json_object_set_nocheck(picked, value, json_true());
         }
     }
 }
 
-enum dr_code dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is_shared,
-                            json_t *values, json_t *picked, struct dr_err *err)
+void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is_shared,
+                    json_t *values, json_t *picked)
 {
     const struct erasure_origin origin = {.url = at->store, .database_id = at->database_id};
     DR_AUTO(str) struct dr_str name = {0};
@@ -333,9 +325,8 @@ enum dr_code dr_recall_pick(struct dr_recall *r, const struct erasure_place *at,
         DR_EACH_PLACE (place, m->nearby) {
             if (at->table != NULL && dr_is_same_text(place->table, at->table) &&
                 (is_shared || place->action == ERASURE_DELETE)) {
-                pick_from(r, m, name_columns(place, at->columns, &name), is_shared, values, picked);
+                pick_from(m, name_columns(place, at->columns, &name), is_shared, values, picked);
             }
         }
     }
-    return r->has_failed ? dr_fail_text(err) : DR_OK;
 }

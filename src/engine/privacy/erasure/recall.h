@@ -44,6 +44,5 @@ bool dr_recall_is_empty(const struct dr_recall *r); /* accepts NULL */
 /* Adds to `picked` the keys of `values` that their deleted items had in some columns; with
  * `is_shared`, those that they shared with somebody else. `at` has a store, database_id, table and
  * those columns. Several values are joined by line breaks. */
-DR_MUST enum dr_code dr_recall_pick(struct dr_recall *r, const struct erasure_place *at,
-                                    bool is_shared, json_t *values, json_t *picked,
-                                    struct dr_err *err);
+void dr_recall_pick(struct dr_recall *r, const struct erasure_place *at, bool is_shared,
+                    json_t *values, json_t *picked);

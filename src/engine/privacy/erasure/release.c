@@ -128,8 +128,8 @@ static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, jso
     if (*is_done_out) {
         return DR_OK;
     }
-    return erasure_sets_merge(m->shared, sets) ? erasure_marks_store(q, m, e->is_traced, err)
-                                               : dr_fail_text(err);
+    erasure_sets_merge(m->shared, sets);
+    return erasure_marks_store(q, m, e->is_traced, err);
 }
 
 enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,

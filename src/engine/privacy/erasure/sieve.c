@@ -117,9 +117,8 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     }
     DR_AUTO(json) json_t *all = json_object();
     forget_restored(own);
-    if (!(erasure_sets_merge(all, own->sets) && erasure_sets_merge(all, own->shared))) {
-        return dr_fail_text(err);
-    }
+    erasure_sets_merge(all, own->sets);
+    erasure_sets_merge(all, own->shared);
     for (struct erasure_marks *m = s->list; m != NULL; m = m->next) {
         if (m->stored.record.is_closing && erasure_marks_agree(m, m->again, own)) {
             continue;
@@ -128,9 +127,7 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         {
             erasure_sets_remove(m->sets, name, set);
         }
-        if (!erasure_sets_merge(m->shared, all)) {
-            return dr_fail_text(err);
-        }
+        erasure_sets_merge(m->shared, all);
     }
     return DR_OK;
 }

@@ -91,12 +91,6 @@ struct gift {
     bool has_failed;
 };
 
-static void add_to(struct gift *g, json_t *sets, const char *name, const char *value, size_t bytes,
-                   dr_wall_ms at)
-{
-    g->has_failed |= !erasure_sets_add(sets, name, g->marks->stored.key, value, bytes, at);
-}
-
 /* Somebody else's item had this key, before the person's item or after it. */
 static bool take_key(void *arg, const char *value, size_t bytes)
 {
@@ -114,7 +108,7 @@ static bool take_key(void *arg, const char *value, size_t bytes)
     (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
     if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
         erasure_sets_time(sets, g->name, hash) < g->at) {
-        add_to(g, sets, g->name, value, bytes, g->at);
+        erasure_sets_add(sets, g->name, m->stored.key, value, bytes, g->at);
         m->added++;
     }
     return false;
@@ -134,7 +128,8 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
         return;
     }
     m->added++;
-    add_to(g, g->pass == PASS_OWN ? m->seen : m->shared, name, value, bytes, g->at);
+    erasure_sets_add(g->pass == PASS_OWN ? m->seen : m->shared, name, m->stored.key, value, bytes,
+                     g->at);
     if (g->pass == PASS_OTHERS && g->shared != NULL) {
         json_t *set = json_object_get(g->shared, name);
         g->has_failed |=
@@ -144,9 +139,9 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     if (is_known) {
         return;
     }
-    add_to(g, m->sets, name, value, bytes, m->until);
+    erasure_sets_add(m->sets, name, m->stored.key, value, bytes, m->until);
     if (g->place != NULL && strchr(name, '.') == NULL) {
-        add_to(g, m->bound, g->place, value, bytes, 0);
+        erasure_sets_add(m->bound, g->place, m->stored.key, value, bytes, 0);
     }
     if (erasure_sets_have(m->reused, name, hash)) { /* live items may be the next owner's */
         return;

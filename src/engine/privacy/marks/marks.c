@@ -38,39 +38,38 @@ size_t erasure_fold(const char *value, size_t bytes, char *out)
     return length;
 }
 
-static bool add_hash(json_t *sets, const char *name, const char *hash, dr_wall_ms until)
+static void add_hash(json_t *sets, const char *name, const char *hash, dr_wall_ms until)
 {
-    if (json_object_get(sets, name) == NULL &&
-        json_object_set_new(sets, name, json_object()) != 0) {
-        return false;
+    if (json_object_get(sets, name) == NULL) {
+        (void)json_object_set_new_nocheck(sets, name, json_object());
     }
     json_t *set = json_object_get(sets, name);
     const json_t *known = json_object_get(set, hash);
-    return (known != NULL && json_integer_value(known) >= until) ||
-           json_object_set_new_nocheck(set, hash, json_integer(until)) == 0;
+    if (known == NULL || json_integer_value(known) < until) {
+        (void)json_object_set_new_nocheck(set, hash, json_integer(until));
+    }
 }
 
-bool erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
+void erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
                       size_t bytes, dr_wall_ms until)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    return bytes == 0 || bytes > ERASURE_VALUE_BYTES_MAX ||
-           add_hash(sets, name, erasure_hash(key, value, bytes, hash), until);
+    if (bytes > 0 && bytes <= ERASURE_VALUE_BYTES_MAX) {
+        add_hash(sets, name, erasure_hash(key, value, bytes, hash), until);
+    }
 }
 
-bool erasure_sets_merge(json_t *sets, json_t *more)
+void erasure_sets_merge(json_t *sets, json_t *more)
 {
     const char *name = NULL, *hash = NULL;
     json_t *set = NULL, *until = NULL;
-    bool is_fine = true;
     json_object_foreach(more, name, set)
     {
         json_object_foreach(set, hash, until)
         {
-            is_fine = is_fine && add_hash(sets, name, hash, json_integer_value(until));
+            add_hash(sets, name, hash, json_integer_value(until));
         }
     }
-    return is_fine;
 }
 
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes)
@@ -138,23 +137,21 @@ enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks 
     return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
 }
 
-static bool hash_values(const json_t *identifiers, const char *key, json_t *sets)
+static void hash_values(const json_t *identifiers, const char *key, json_t *sets)
 {
     const char *name = NULL;
     json_t *values = NULL;
-    bool is_fine = sets != NULL;
     json_object_foreach((json_t *)identifiers, name, values)
     {
-        for (size_t i = 0; is_fine && i < json_array_size(values); i++) {
+        for (size_t i = 0; i < json_array_size(values); i++) {
             char number[NUMBER_BYTES];
             const json_t *value = json_array_get(values, i);
             (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
             const char *text = json_is_integer(value) ? number : json_string_value(value);
             const size_t bytes = text == number ? strlen(number) : json_string_length(value);
-            is_fine = text == NULL || erasure_sets_add(sets, name, key, text, bytes, 0);
+            erasure_sets_add(sets, name, key, text, bytes, 0);
         }
     }
-    return is_fine;
 }
 
 static json_t *hash_times(json_t *times, const char *key)
@@ -165,10 +162,7 @@ static json_t *hash_times(json_t *times, const char *key)
     {
         json_object_foreach(set, value, at)
         {
-            if (!erasure_sets_add(sets, name, key, value, strlen(value), json_integer_value(at))) {
-                json_decref(sets);
-                return NULL;
-            }
+            erasure_sets_add(sets, name, key, value, strlen(value), json_integer_value(at));
         }
     }
     return sets;
@@ -177,19 +171,18 @@ static json_t *hash_times(json_t *times, const char *key)
 static char *hash_identifiers(const json_t *erasure, const char *key)
 {
     const char *name = NULL;
-    json_t *sets = json_object(), *part = NULL;
+    DR_AUTO(json) json_t *sets = json_object();
+    json_t *part = NULL;
+    DR_AUTO(json)
     json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "shared", "reused", "bound",
                                "again", "unowned");
-    bool is_fine = hash_values(json_object_get(erasure, "identifiers"), key, sets);
+    hash_values(json_object_get(erasure, "identifiers"), key, sets);
     json_object_foreach(others, name, part)
     {
-        is_fine = is_fine && hash_values(json_object_get(erasure, name), key, part);
+        hash_values(json_object_get(erasure, name), key, part);
     }
     dr_json_put(&others, "former", hash_times(json_object_get(erasure, "former"), key));
-    char *text = is_fine && others != NULL ? sets_text(sets, others) : NULL;
-    json_decref(others);
-    json_decref(sets);
-    return text;
+    return others != NULL ? sets_text(sets, others) : NULL;
 }
 
 static char *hide_places(const json_t *places)
@@ -251,20 +244,19 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
     DR_AUTO(json) json_t *packed = NULL;
     const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
     const json_t *others = json_object_get(packed, ERASURE_OTHERS);
-    bool is_fine = m->others != NULL;
     json_object_foreach(m->others, name, all)
     {
-        is_fine = is_fine && erasure_sets_merge(all, json_object_get(others, name));
+        erasure_sets_merge(all, json_object_get(others, name));
     }
     json_object_foreach(packed, name, all)
     {
-        for (size_t at = 0; is_fine && at + DIGITS <= json_string_length(all); at += DIGITS) {
+        for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
             char hash[DR_KEYED_HASH_BYTES] = "";
             memcpy(hash, json_string_value(all) + at, DIGITS);
-            is_fine = add_hash(m->sets, name, hash, m->until);
+            add_hash(m->sets, name, hash, m->until);
         }
     }
-    return is_fine ? rc : dr_fail_text(err);
+    return rc;
 }
 
 enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
@@ -331,11 +323,11 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
         return DR_OK;
     }
     same->until = m->until > same->until ? m->until : same->until;
-    return erasure_sets_merge(same->sets, m->sets) && erasure_sets_merge(same->shared, m->shared) &&
-                   erasure_sets_merge(same->bound, m->bound) &&
-                   erasure_sets_merge(same->seen, m->seen)
-               ? DR_OK
-               : dr_fail_text(err);
+    erasure_sets_merge(same->sets, m->sets);
+    erasure_sets_merge(same->shared, m->shared);
+    erasure_sets_merge(same->bound, m->bound);
+    erasure_sets_merge(same->seen, m->seen);
+    return DR_OK;
 }
 
 enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_place *places,

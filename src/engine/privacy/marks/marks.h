@@ -64,7 +64,7 @@ static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name,
 {
     return dr_json_get_integer(json_object_get(sets, name), hash); /* or 0 */
 }
-DR_MUST bool erasure_sets_merge(json_t *sets, json_t *more); /* false if a text is not UTF-8 */
+void erasure_sets_merge(json_t *sets, json_t *more);
 void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
@@ -73,9 +73,9 @@ char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR
 size_t erasure_fold(const char *value, size_t bytes, char *out);
 /* Whether any set of the list has the value. */
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
-/* Adds a value to a set, unless it is empty or too long. False if a text is not UTF-8. */
-DR_MUST bool erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
-                              size_t bytes, dr_wall_ms until);
+/* Adds a value to a set, unless it is empty or too long. */
+void erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
+                      size_t bytes, dr_wall_ms until);
 
 /* Where an archive's items come from, and when their operation was planned. */
 struct erasure_origin {
