@@ -640,7 +640,7 @@ def a_wrong_map_is_refused_with_its_line(s):
                   "{store: 's3://b', prefixes: 'u/{id}-'}", "{store: r, keys: '{id}', mask: {a: null}}",
                   "{store: db, find: {id: id}, owners: nothing}", "{store: db, find: {id: id}, shared: perhaps}",
                   "{store: db, find: {id: id}, relations: [{column: id, of: t, references: [id, email]}]}",
-                  "{store: r, keys: '{id}', mentions: a}"):
+                  "{store: r, keys: '{id}', mentions: a}", "{store: 'manticore://127.0.0.1', find: {id: id}}"):
         s.write_map(f"\n  t: {{store: db, find: {{id: id}}}}\n  u: {place}")
         assert f"{s.map}:5:" in s.subject("erase", "id=1", "--yes", code=INPUT), place
     assert not pathlib.Path(s.data, "certificates").exists()
