@@ -22,6 +22,7 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
 {
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     struct sql_store_clients *last = &s->clients;
+    x.is_repeated = last->are_certain;
     const struct dr_sql_rows rows =
         dr_sql_query(&x, "%s", x.is_pg ? postgres_sql : "SHOW GLOBAL STATUS LIKE 'Questions'");
     if (x.rc == DR_DENIED || x.rc == DR_NOT_FOUND || x.rc == DR_INPUT || x.rc == DR_UNSUPPORTED ||
@@ -45,9 +46,9 @@ enum dr_code sql_store_read_clients(struct sql_store *s, struct dr_health *out, 
     const bool is_active =
         !is_first && (activity - last->activity >= least ||
                       (idle_ms >= 0 && idle_ms < passed_ms && idle_ms < RECENT_MS));
-    *last = (struct sql_store_clients){now, activity, own,
-                                       (last->were_active << 1 | is_active) & 15, are_idle};
-    const bool is_certain = (last->were_active & (last->were_active - 1)) != 0;
+    const unsigned were_active = (last->were_active << 1 | is_active) & 15;
+    const bool is_certain = (were_active & (were_active - 1)) != 0;
+    *last = (struct sql_store_clients){now, activity, own, were_active, is_certain, are_idle};
     const bool is_likely = is_active || (is_first && idle_ms >= 0 && idle_ms < RECENT_MS);
     out->has_clients = is_certain || is_likely;
     if (!is_certain && (is_likely || (is_first && idle_ms >= 0))) {
@@ -67,6 +68,7 @@ enum dr_code sql_store_ping(void *impl, uint64_t *waiters_out, struct dr_err *er
         return dr_sqldb_exec(s->db, "SELECT 1", NULL, 0, NULL, err);
     }
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
+    x.is_repeated = true;
     const struct dr_sql_rows rows = dr_sql_query(
         &x, "%s",
         x.is_pg ? waiters_sql : "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'");

@@ -286,6 +286,7 @@ enum dr_code sql_store_read_vitals(struct sql_store *s, struct sql_store_vitals 
         .lag_s = -1, .history = -1, .slot_bytes = -1, .horizon_age = -1, .lock_waits = -1};
     DR_AUTO(script) struct dr_sql_script x = dr_sql_script(s->db, NULL, err);
     struct standbys all = {.store = s, .out = out};
+    x.is_repeated = s->clients.are_certain;
     (s->is_pg ? read_postgres : read_mariadb)(s, &x, out);
     if (s->is_pg && s->replica_count > 0 && !out->is_read_only) {
         all.written = dr_sql_number(&x, "SELECT (pg_current_wal_lsn() - '0/0')::bigint");

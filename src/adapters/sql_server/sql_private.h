@@ -137,6 +137,7 @@ struct sql_store_clients {
     int64_t activity;     /* the server's counter, less what this process has added to it */
     int64_t own;          /* that share */
     unsigned were_active; /* a bit for each reading, the last one lowest */
+    bool are_certain;     /* two of those readings have seen them */
     bool are_idle;        /* the server has shown that no other session is at work */
 };
 

@@ -8,7 +8,7 @@
 
 #include "base/array.h"
 #include "base/words.h"
-#include "sql/db/sqldb_catalog.h"
+#include "sql/db/sqldb_memory_private.h"
 #include "sql/text/sqlscan.h"
 
 enum { BLOCK_BYTES = 4096, SETTING_BYTES = 320 };
@@ -188,6 +188,10 @@ static enum dr_code run(struct dr_sql_script *x, struct reading *reading, struct
     }
     if (row == NULL) {
         return dr_sqldb_exec(x->db, sql, x->param, count, affected, err);
+    }
+    if (x->is_repeated && x->is_pg) {
+        return count == 0 ? sqldb_query_prepared(x->db, sql, row, reading, err)
+                          : dr_sqldb_catalog_ask(x->db, sql, x->param, count, row, reading, err);
     }
     return x->is_remembered ? dr_sqldb_catalog_query(x->db, sql, x->param, count, row, reading, err)
                             : dr_sqldb_query(x->db, sql, x->param, count, row, reading, err);

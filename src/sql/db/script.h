@@ -30,6 +30,7 @@ struct dr_sql_script {
     bool must_not_sort; /* PostgreSQL is forced to follow an index */
     bool is_verbatim;   /* they have no parameters, and a question mark is the user's */
     bool is_remembered; /* they are queries of sqldb_catalog.h */
+    bool is_repeated;   /* they are fixed reads, whose plans PostgreSQL should keep */
     /* Called before the next statement is sent. May fail the script, and may be NULL. */
     void (*prepare)(struct dr_sql_script *x, bool has_rows);
 

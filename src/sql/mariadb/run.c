@@ -10,7 +10,6 @@
 #include "sql/mariadb/mariadb_private.h"
 
 enum {
-    ER_PREPARED_UNSUPPORTED = 1295,
     ER_PREPARED_TOO_MANY = 1461,
     PARAMS_MAX = 65535, /* of the protocol */
     PIECE_BYTES = 8192,

@@ -31,7 +31,7 @@ def count_statements(s, schema, places=()):
     began = time.monotonic()
     with wide_site.statements(s) as statements:
         s.subject("erase", f"email={wide_site.email(1)}", "--yes")
-    repeats = [text for text in statements if text.startswith(HEALTH_MARK)][1:1 + int(time.monotonic() - began)]
+    repeats = [text for text in statements if HEALTH_MARK in text][1:1 + int(time.monotonic() - began)]
     s.admin(LOGGING[s.dialect][1])
     assert len(before) - len(s.sql(dump).splitlines()) == s.certificate()["deleted"] == wide_site.ROWS
     s.drover("rollback", "1", "--yes")
