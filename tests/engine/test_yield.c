@@ -229,7 +229,7 @@ static void a_new_tolerance_applies_at_once(void **state)
         assert_true(r.share > 0.7);
         r.tuning.max_delay_ms = 0;
         work(&r, 2000);
-        assert_true(r.share < 0.45);
+        assert_true(r.share < 0.4);
     }
 }
 
