@@ -21,6 +21,7 @@ from sql_database import Database, why_missing  # type: ignore[import]
 ROWS = {"postgres": 600000, "mariadb": 300000, "mysql": 200000}
 STEADY, SATURATING = 500, 0  # transactions a second
 RIVAL = "script 200/4"  # rows in a batch / its rest, as a multiple of its time
+CRAWLING = "drover --rate=100"  # shows what is felt at any pace
 
 
 class Turn(NamedTuple):
@@ -37,6 +38,7 @@ class Result(NamedTuple):
 
 SCENES = {"near": [Turn("nobody"), Turn(RIVAL), Turn("drover"), Turn("drover 10ms"), Turn("drover", None)],
           "far": [Turn("nobody"), Turn(RIVAL, away_ms=2), Turn("drover", away_ms=2)],
+          "floor": [Turn("nobody"), Turn(RIVAL), Turn("drover"), Turn(CRAWLING), Turn(CRAWLING, away_ms=2)],
           "saturated": [Turn("nobody", SATURATING), Turn(RIVAL, SATURATING), Turn("drover", SATURATING)],
           "settings": [Turn(who) for who in ("script 200/1", "script 1000/4", "script 1000/1", "script 5000/0",
                                              "drover 3ms")]}
@@ -52,8 +54,9 @@ def act(job: shapes.Job, who: str, args: argparse.Namespace) -> None:
         job.pace = shapes.Pace(rows, rest_ratio, args.seconds)
         job.run_script()
     else:
+        options = [word if word.startswith("--") else f"--max-delay={word}" for word in settings]
         done = subprocess.run([args.drover, "--data", os.path.join(job.folder, "data"), *job.drover_words(),
-                               f"--run-time={args.seconds}s", *(f"--max-delay={delay}" for delay in settings)],
+                               f"--run-time={args.seconds}s", *options],
                               capture_output=True, text=True, check=False)
         if done.returncode != 0 and "run time" not in done.stdout + done.stderr:
             raise RuntimeError(done.stderr)
