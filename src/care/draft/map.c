@@ -5,6 +5,7 @@
 
 #include "base/json_build.h"
 #include "base/named.h"
+#include "base/set.h"
 #include "care/draft/draft_private.h"
 
 enum { NAME_BYTES = 200, NUMBER_BYTES = 16 };
@@ -28,7 +29,7 @@ struct drafter {
     struct dr_str lead;        /* the lookup from that table, which goes there */
     char people_place[NAME_BYTES + NUMBER_BYTES];
     char id_identity[DR_GUESS_WORD_BYTES + sizeof "_id"];
-    json_t *used; /* names of places */
+    struct dr_set used; /* names of places */
     struct dr_str places;
     size_t review_at;       /* in `places`: where the first place's review goes */
     struct dr_str review;   /* its sentences, one a line */
@@ -241,10 +242,9 @@ static void add_place_name(struct drafter *d, const char *indent, const json_t *
         name[length++] = isalnum((unsigned char)*at) ? *at : '_';
     }
     name[length] = '\0';
-    for (unsigned n = 2; json_object_get(d->used, name) != NULL; n++) {
+    for (unsigned n = 2; !dr_set_add_text(&d->used, name); n++) {
         (void)snprintf(name + length, NUMBER_BYTES, "_%u", n);
     }
-    dr_json_put(&d->used, name, json_true());
     if (json_object_get(table, "place") == NULL) {
         (void)json_object_set_new((json_t *)table, "place", json_string(name));
     }
@@ -582,7 +582,7 @@ static void dr_auto_drafter(struct drafter *d)
     dr_str_fini(&d->review);
     dr_str_fini(&d->lead);
     dr_str_fini(&d->places);
-    json_decref(d->used);
+    dr_set_fini(&d->used);
 }
 
 enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *out,
@@ -590,7 +590,7 @@ enum dr_code dr_draft_map(const struct dr_draft_source *source, struct dr_str *o
 {
     const bool is_named = dr_named_is_name(source->url);
     DR_AUTO(drafter)
-    struct drafter d = {.store = is_named ? source->url : "db", .used = json_object()};
+    struct drafter d = {.store = is_named ? source->url : "db"};
     DR_AUTO(json) json_t *outline = NULL;
     DR_TRY(draft_read(source, false, &outline, err));
     d.outline = outline;

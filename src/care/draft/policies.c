@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/set.h"
 #include "base/yaml.h"
 #include "care/draft/draft_private.h"
 #include "engine/request/parse.h"
@@ -103,7 +104,7 @@ static void describe_table(struct dr_str *out, const json_t *outline, const json
 }
 
 /* `used` holds the names that are taken. */
-static void add_policy_name(struct dr_str *out, const json_t *table, json_t **used)
+static void add_policy_name(struct dr_str *out, const json_t *table, struct dr_set *used)
 {
     char name[NAME_BYTES + NUMBER_BYTES] = "old-";
     size_t length = strlen(name);
@@ -114,10 +115,9 @@ static void add_policy_name(struct dr_str *out, const json_t *table, json_t **us
     }
     length -= name[length - 1] == '-';
     name[length] = '\0';
-    for (unsigned n = 2; json_object_get(*used, name) != NULL; n++) {
+    for (unsigned n = 2; !dr_set_add_text(used, name); n++) {
         (void)snprintf(name + length, NUMBER_BYTES, "-%u", n);
     }
-    dr_json_put(used, name, json_true());
     dr_str_addf(out, "  %s:\n", name);
 }
 
@@ -131,7 +131,8 @@ static void add_schedule(struct dr_str *out, size_t number)
 /* Adds the policy if its plan passes, with a scan if need be, or else the plan's refusal. The
  * text has no password, so the plan takes `url`. */
 static void add_if_planned(struct dr_str *out, const char *url, const json_t *table,
-                           const char *keys, const struct dr_draft_judge *judge, json_t **used)
+                           const char *keys, const struct dr_draft_judge *judge,
+                           struct dr_set *used)
 {
     static const char *const consents[] = {"", SCAN_LINE};
     struct dr_err last = {0};
@@ -160,10 +161,10 @@ static void add_if_planned(struct dr_str *out, const char *url, const json_t *ta
 
 /* A prefix has only letters, _ and -, and ends with : or /. */
 static void add_prefix(struct dr_str *out, const char *url, const json_t *prefix,
-                       const struct dr_draft_judge *judge, json_t **used)
+                       const struct dr_draft_judge *judge, struct dr_set *used)
 {
     char keys[NUMBER_BYTES];
-    const size_t number = json_object_size(*used);
+    const size_t number = used->count;
     dr_str_addf(
         out, "\n  # %s*: about %s keys; %" PRIu64 " of %" PRIu64 " sampled ones never expire\n",
         name_of(prefix), dr_human_count(dr_json_get_count(prefix, "rows"), keys, sizeof keys),
@@ -226,7 +227,7 @@ static bool describes_schema(const json_t *table)
 static void add_tables(struct dr_str *out, const char *url, const json_t *outline,
                        const json_t *const *table, size_t count, const struct dr_draft_judge *judge)
 {
-    DR_AUTO(json) json_t *used = json_object();
+    DR_AUTO(set) struct dr_set used = {0};
     for (size_t i = 0; i < count; i++) {
         if (draft_store(outline)->outline == DR_OUTLINE_PREFIXES) {
             add_prefix(out, url, table[i], judge, &used);
@@ -250,7 +251,7 @@ static void add_tables(struct dr_str *out, const char *url, const json_t *outlin
                 out, "  #   A job cannot use a name that is so long or has control characters.\n");
         } else {
             DR_AUTO(str) struct dr_str policy = {0};
-            add_policy(&policy, url, outline, table[i], column, json_object_size(used));
+            add_policy(&policy, url, outline, table[i], column, used.count);
             add_if_planned(out, url, table[i], policy.data, judge, &used);
         }
     }

@@ -29,26 +29,23 @@ bool dr_identity_keeps_text(const struct dr_sql_column *from, const struct dr_sq
 static enum dr_code take_kin(void *kin, const struct dr_value *value, uint32_t count,
                              struct dr_err *err)
 {
-    return count == 1 && json_object_setn_nocheck(kin, value->data, value->len, json_true()) == 0
-               ? DR_OK
-               : dr_fail_text(err);
+    return count == 1 ? dr_set_try_add(kin, value->data, value->len, err) : dr_fail_text(err);
 }
 
 enum dr_code dr_identity_kin(const char *url, struct dr_sqldb **db, const char *schema,
-                             const char *table, json_t **kin_out, struct dr_err *err)
+                             const char *table, struct dr_set *kin, struct dr_err *err)
 {
     const struct dr_value param[] = {{.type = DR_V_TEXT, .data = schema, .len = strlen(schema)},
                                      {.type = DR_V_TEXT, .data = table, .len = strlen(table)}};
     const enum dr_code rc = *db != NULL ? DR_OK : dr_sqldb_open(url, db, err);
-    *kin_out = json_object();
-    return rc == DR_OK ? dr_sqldb_query(*db, kin_sql, param, 2, take_kin, *kin_out, err) : rc;
+    return rc == DR_OK ? dr_sqldb_query(*db, kin_sql, param, 2, take_kin, kin, err) : rc;
 }
 
 bool dr_identity_may_be_gone(const char *url, struct dr_sqldb **db,
                              const struct dr_sql_shape *shape)
 {
     struct dr_err ignored = {0};
-    DR_AUTO(json) json_t *kin = NULL;
+    DR_AUTO(set) struct dr_set kin = {0};
     const enum dr_code rc = dr_identity_kin(url, db, shape->schema, shape->table, &kin, &ignored);
-    return rc != DR_OK || json_object_size(kin) == 0;
+    return rc != DR_OK || kin.count == 0;
 }

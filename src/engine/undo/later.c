@@ -64,7 +64,8 @@ struct look {
     bool is_same_collection; /* both jobs have one table, the same under two names */
     bool is_reference;       /* the items at hand are reset references, not deleted rows */
     struct dr_sqldb *db;     /* PostgreSQL's catalog, once it is needed */
-    json_t *kin;             /* {"schema.name": true}: what shares rows with the table at hand */
+    struct dr_set kin;       /* "schema.name" of each table that shares rows with the one at hand */
+    bool is_kin_read;
     struct dr_str text;
 };
 
@@ -153,13 +154,14 @@ static enum dr_code find_kin(struct look *k, const struct dr_archived_table *own
     const char *table = renamed != NULL ? renamed : own->shape.table;
     const char *dot = renamed != NULL ? strchr(renamed, '.') : NULL;
     const struct dr_sql_traits *sql = dr_sql_traits_of(k->lease->store_url);
-    if (k->kin != NULL || sql == NULL || !sql->has_child_tables) {
+    if (k->is_kin_read || sql == NULL || !sql->has_child_tables) {
         return DR_OK;
     }
     dr_copy_text(schema, sizeof schema, dot != NULL ? renamed : own->shape.schema);
     if (dot != NULL) {
         schema[strcspn(schema, ".")] = '\0';
     }
+    k->is_kin_read = true;
     return dr_identity_kin(k->lease->store_url, &k->db, schema, dot != NULL ? dot + 1 : table,
                            &k->kin, err);
 }
@@ -178,8 +180,8 @@ static bool is_name_of(struct look *k, const struct dr_archived_table *own, cons
     dr_str_clear(&k->text);
     dr_str_addf(&k->text, "%s.%s", schema != NULL ? schema : "", text);
     bool is_match = own->kind == DR_ARCHIVED_KEY || k->is_same_collection ||
-                    json_object_get(k->kin, text) != NULL ||
-                    json_object_get(k->kin, dr_str_text(&k->text)) != NULL;
+                    dr_set_has_text(&k->kin, text) ||
+                    dr_set_has_text(&k->kin, dr_str_text(&k->text));
     for (size_t i = 0; i < 2 && names[i] != NULL && !is_match; i++) {
         dr_str_clear(&k->text);
         dr_str_addf(&k->text, "%s.%s", own->shape.schema, names[i]);
@@ -382,7 +384,7 @@ static enum dr_code read_table(struct look *k, const struct dr_archived_table *o
     dr_str_addf(&name, "%s.%s", other->shape.schema, other->shape.table);
     const bool is_named = other->kind == own->kind && is_name_of(k, own, NULL, dr_str_text(&name));
     bool is_same =
-        is_named || (k->kin != NULL && !k->is_reference &&
+        is_named || (k->is_kin_read && !k->is_reference &&
                      other->shape.column_count == own->shape.column_count &&
                      dr_identity_may_be_gone(k->lease->store_url, &k->db, &other->shape));
     if (is_same && !is_sharded(k)) {
@@ -538,8 +540,8 @@ static enum dr_code catch_up(struct look *k, const struct dr_archived_table *own
     for (size_t i = 0; rc == DR_OK && i < json_array_size(k->found.ops); i++) {
         rc = read_entry(k, own, t, json_array_get(k->found.ops, i), err);
     }
-    json_decref(k->kin);
-    k->kin = NULL;
+    dr_set_fini(&k->kin);
+    k->is_kin_read = false;
     if (t->count > sorted) {
         sort_keys(t);
     }
