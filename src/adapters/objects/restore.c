@@ -221,10 +221,10 @@ static enum dr_code report(const struct object *o, const struct dr_batch *batch,
     tally->same += why == SAME;
     tally->conflicts += why == TAKEN;
     tally->misfits += why > TAKEN;
-    return why < TAKEN
-               ? DR_OK
-               : dr_batch_reject(batch, i, rejects[why].cause, json_pack("{s:s}", "key", o->name),
-                                 rejects[why].reason, err);
+    return why < TAKEN ? DR_OK
+                       : dr_batch_reject(batch, i, rejects[why].cause,
+                                         json_pack("{s:o*}", "key", json_string(o->name)),
+                                         rejects[why].reason, err);
 }
 
 enum dr_code objects_restore(void *impl, const struct dr_range *range, const struct dr_batch *batch,

@@ -37,11 +37,9 @@ static void reject(struct restore *r, const struct dr_item *item, enum dr_reject
     if (r->rc != DR_OK || r->how->mode == DR_RESTORE_COMPARE) {
         return;
     }
-    r->rc = dr_qdrant_parse(qdrant_id_of(item), &id, r->err);
-    if (r->rc == DR_OK) {
-        r->rc = dr_batch_reject(r->batch, (uint64_t)(item - r->batch->item), cause,
-                                json_pack("{s:o}", "id", id), reason, r->err);
-    }
+    const bool has_id = dr_qdrant_parse(qdrant_id_of(item), &id, NULL) == DR_OK;
+    r->rc = dr_batch_reject(r->batch, (uint64_t)(item - r->batch->item), cause,
+                            has_id ? json_pack("{s:o}", "id", id) : json_object(), reason, r->err);
     *(dr_reject_fate(cause) == DR_FATE_CONFLICT ? &r->tally->conflicts : &r->tally->misfits) += 1;
 }
 
@@ -227,7 +225,7 @@ static void fit_keys(struct restore *r, const char *table)
 {
     const char *given = dr_fit_fill(&r->place, "shard_key");
     const struct dr_json_span former =
-        dr_json_scan_member(qdrant_point_of(r->batch->item), "shard_key");
+        dr_json_scan_member(qdrant_point_of(r->group.item[0]), "shard_key");
     size_t kept = 0;
     r->former_key = dr_json_span_is(former, "null") ? r->former_key : former;
     r->group.key = choose_key(r, given);
@@ -448,14 +446,14 @@ static bool is_whole(const struct dr_item *item)
 static enum dr_code restore_all(struct restore *r, const struct dr_range *range,
                                 const struct dr_batch *batch, struct dr_err *err)
 {
-    for (; r->group.count < batch->count; r->group.count++) {
-        r->group.item[r->group.count] = &batch->item[r->group.count];
-        if (!is_whole(&batch->item[r->group.count])) {
-            return dr_fail(err, DR_CORRUPT, "%s: an archived point is malformed",
-                           range->collection);
+    for (uint64_t i = 0; i < batch->count; i++) {
+        if (is_whole(&batch->item[i])) {
+            r->group.item[r->group.count++] = &batch->item[i];
+        } else {
+            reject(r, &batch->item[i], DR_REJECT_DAMAGED, "the archived point is malformed");
         }
     }
-    DR_TRY(fit(r, range->collection));
+    DR_TRY(r->rc == DR_OK && r->group.count > 0 ? fit(r, range->collection) : r->rc);
     return r->how->mode != DR_RESTORE_COMPARE && r->group.count > 0 ? restore_open(r) : DR_OK;
 }
 
