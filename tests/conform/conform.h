@@ -66,8 +66,15 @@ struct conform_row {
 #define NODE_A "n1"
 #define NODE_B "n2"
 
+/* Which orders a spec selects. */
+enum conform_selection { SELECT_ALL, SELECT_DEAD, SELECT_NONE };
+
 struct conform_fixture {
     const char *name;
+    const char *store; /* the name of the description that may exempt it from promises */
+    /* Optional. Starts the server, or prints a SKIP line and returns false. */
+    bool (*start)(const struct conform_fixture *f);
+    void (*stop)(void);
     const char *prefix;     /* before the URL: a wrapping store, or "" */
     const char *database;   /* "shop", or "main" of a plain file */
     const char *plain_node; /* the only node, or NULL: sharded over NODE_A and NODE_B */
@@ -93,6 +100,18 @@ struct conform_fixture {
     int64_t (*hash)(const struct dr_value *v); /* of a hashed key */
     const char *(*index_command)(enum conform_collection of,
                                  bool is_drop); /* drover_tmp(kind, at) */
+    /* For a store without indexes: some command, its inverse, and whether it is in effect. */
+    const char *command, *undo_command;
+    bool (*is_command_done)(void);
+
+    /* For a store that selects by a spec instead of a filter. It holds only the orders. */
+    const char *(*spec)(enum conform_selection selection);
+    const char *collection; /* the store's name for the orders, with the database */
+    uint32_t order_count;   /* fewer than ORDERS_COUNT for a slow server; 0: all */
+    void (*complete_range)(struct dr_range *range); /* optional: adds what a plan would */
+    bool always_reads_values;                       /* also for a scan that asks only for keys */
+    bool has_write_times; /* any write changes an item, and takes it out of SELECT_DEAD */
+    bool skips_folders;   /* a listing that starts at the name of a folder misses its contents */
 };
 
 extern const struct conform_fixture conform_memory;
@@ -102,16 +121,26 @@ extern const struct conform_fixture conform_mariadb;
 extern const struct conform_fixture conform_postgres;
 extern const struct conform_fixture conform_mongodb_plain;
 extern const struct conform_fixture conform_mongodb_sharded;
-/* Starts the fixture's server. Returns false, after a SKIP line, if MongoDB is not installed. */
-bool conform_mongodb_start(const struct conform_fixture *f);
-void conform_mongodb_stop(void);
+extern const struct conform_fixture conform_sharded_table;
+extern const struct conform_fixture conform_sharded_copies;
+extern const struct conform_fixture conform_redis_strings;
+extern const struct conform_fixture conform_redis_hashes;
+extern const struct conform_fixture conform_qdrant;
+extern const struct conform_fixture conform_s3;
+extern const struct conform_fixture conform_manticore;
 
 /* ---- conform_data.c ---- */
 const struct conform_shape *conform_shape(enum conform_collection of);
 uint32_t conform_row_count(enum conform_collection of);
 void conform_row(enum conform_collection of, int64_t n, struct conform_row *out);
-/* How hashed keys are hashed from here on; NULL: as our own stores do. */
-void conform_hash_by(int64_t (*hash)(const struct dr_value *v));
+/* From now on, the rows are those of this fixture. */
+void conform_use(const struct conform_fixture *f);
+/* The row's fields as a JSON object, for stores without columns. Valid until the next call. */
+const char *conform_row_text(const struct conform_row *row);
+bool conform_is_dead(const struct conform_row *order);
+#define FOR_EACH_COLLECTION(c, of)                                                                 \
+    for (enum conform_collection of = (c)->f->spec != NULL ? C_ORDERS : 0;                         \
+         (of) < ((c)->f->spec != NULL ? C_ORDERS + 1 : C_LIMIT); (of)++)
 /* The chunk that a row of a sharded collection belongs to. */
 uint32_t conform_chunk_of(const struct conform_row *row);
 
@@ -124,6 +153,7 @@ struct conform {
     struct dr_arena *arena;
     struct dr_err err;
 };
+extern const struct dr_cursor conform_start;
 int conform_setup(void **state);
 int conform_teardown(void **state);
 
@@ -140,12 +170,20 @@ struct dr_bound conform_bound(const struct conform *c, enum conform_collection o
 struct dr_range conform_scan_range(const struct conform *c, enum conform_collection of,
                                    const char *node);
 const struct dr_filter *conform_filter(struct conform *c, const char *json);
+void conform_select(struct conform *c, enum conform_selection selection, struct dr_range *range);
+/* Surveys all rows. Destroy the result. */
+struct dr_survey *conform_survey(struct conform *c);
+/* The id in a key that is text and ends with it. */
+int64_t conform_id_in_text(const struct dr_item *item);
 struct dr_budget conform_budget(uint64_t items_max, bool with_values);
 /* The row id of an item. */
 int64_t conform_id(const struct dr_item *item);
 /* Walk a range to its end, counting how often each id was given; returns the items. */
 uint64_t conform_walk(struct conform *c, const struct dr_range *range,
                       const struct dr_budget *budget, uint32_t *seen, uint32_t seen_count);
+uint64_t conform_walk_from(struct conform *c, const struct dr_range *range,
+                           const struct dr_budget *budget, const struct dr_cursor *from,
+                           uint32_t *seen, uint32_t seen_count);
 /* Read the first items of a range into c->batch. */
 void conform_read(struct conform *c, const struct dr_range *range, uint64_t items_max,
                   bool with_values);
@@ -162,23 +200,20 @@ bool conform_has(const struct conform *c, enum conform_collection of, int64_t id
     } while (0)
 
 /* ---- the promises ---- */
-/* What a store must have for a promise to apply to it. Other stores do not run the promise. */
-enum conform_need {
-    NEEDS_NOTHING,
-    NEEDS_SHARDS,
-    NEEDS_SET_HEALTH,
-    NEEDS_LIE,
-    NEEDS_UNHASH,
-    NEEDS_MIXED_TYPES,
-    NEEDS_DROP,
-    NEEDS_SCHEMA,
-};
-#define PROMISE_IF(need, f)                                                                        \
-    cmocka_unit_test_prestate_setup_teardown(f, conform_setup, conform_teardown, (void *)(need))
-#define PROMISE(f) PROMISE_IF(NEEDS_NOTHING, f)
+/* `needs` has a word for each thing that a store must have for the promise to apply. An exemption
+ * in the store's description names such words. */
+#define PROMISE_WITHOUT_ITEMS(needs, f)                                                            \
+    cmocka_unit_test_prestate_setup_teardown(f, conform_setup, conform_teardown, (void *)(needs))
+#define PROMISE_IF(needs, f) PROMISE_WITHOUT_ITEMS("items " needs, f)
+#define PROMISE(f) PROMISE_IF("", f)
+
+/* The reason why the store's description exempts it from one of `needs`, or NULL. */
+const char *conform_exemption(const struct conform_fixture *f, const char *needs);
 
 extern const struct CMUnitTest conform_reading[];
 extern const size_t conform_reading_count;
+extern const struct CMUnitTest conform_by_spec[];
+extern const size_t conform_by_spec_count;
 extern const struct CMUnitTest conform_changing[];
 extern const size_t conform_changing_count;
 extern const struct CMUnitTest conform_faults[]; /* of the fault store over any fixture */

@@ -80,11 +80,11 @@ static const struct conform_shape shapes[C_LIMIT] = {
                     .index_field = "name"},
 };
 
-static int64_t (*hash_by)(const struct dr_value *v) = dr_value_hash;
+static const struct conform_fixture *fixture;
 
-void conform_hash_by(int64_t (*hash)(const struct dr_value *v))
+void conform_use(const struct conform_fixture *f)
 {
-    hash_by = hash == NULL ? dr_value_hash : hash;
+    fixture = f;
 }
 
 const struct conform_shape *conform_shape(enum conform_collection of)
@@ -100,7 +100,7 @@ uint32_t conform_row_count(enum conform_collection of)
         [C_PAIRS] = PAIRS_COUNT,
         [C_SETTINGS] = SETTINGS_COUNT,
     };
-    return counts[of];
+    return of == C_ORDERS && fixture->order_count > 0 ? fixture->order_count : counts[of];
 }
 
 static struct dr_value int_value(int64_t i)
@@ -163,7 +163,7 @@ static void make_event(struct conform_row *row, int64_t n)
     } else if (n % 20 == 12) {
         row->value[0] = (struct dr_value){.type = DR_V_REAL, .r = (double)n}; /* hashed like n */
     }
-    row->hash = hash_by(&row->value[0]);
+    row->hash = (fixture->hash != NULL ? fixture->hash : dr_value_hash)(&row->value[0]);
 }
 
 static void make_pair(struct conform_row *row, int64_t n)
@@ -205,6 +205,27 @@ void conform_row(enum conform_collection of, int64_t n, struct conform_row *out)
     if (shapes[of].chunk_count > 0) {
         out->node = shapes[of].chunk[conform_chunk_of(out)].node;
     }
+}
+
+const char *conform_row_text(const struct conform_row *row)
+{
+    static char text[512];
+    const struct conform_shape *shape = &shapes[row->of];
+    DR_AUTO(json) json_t *fields = json_object();
+    for (uint32_t i = 0; i < shape->column_count; i++) {
+        assert_int_equal(
+            json_object_set_new(fields, shape->column[i].name, dr_value_to_json(&row->value[i])),
+            0);
+    }
+    const size_t bytes = json_dumpb(fields, text, sizeof text, JSON_COMPACT);
+    assert_in_range(bytes, 1, sizeof text - 1);
+    text[bytes] = '\0';
+    return text;
+}
+
+bool conform_is_dead(const struct conform_row *order)
+{
+    return order->value[1].type == DR_V_TEXT && memcmp(order->value[1].data, "dead", 4) == 0;
 }
 
 uint32_t conform_chunk_of(const struct conform_row *row)

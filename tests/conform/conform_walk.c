@@ -12,6 +12,21 @@ enum { BATCHES_MAX = 100000 };
 
 static int64_t (*id_by)(const struct dr_item *item); /* of the fixture in use */
 
+const struct dr_cursor conform_start;
+
+struct dr_survey *conform_survey(struct conform *c)
+{
+    struct dr_survey *survey = NULL;
+    assert_ok(c, c->f->spec != NULL
+                     ? dr_store_survey_spec(c->s, c->f->spec(SELECT_ALL), &survey, &c->err)
+                     : dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err));
+    if (c->f->spec != NULL && survey->node_count == 0) { /* a plan takes the chunk's node */
+        survey->node = dr_arena_alloc(survey->arena, sizeof *survey->node);
+        survey->node[survey->node_count++] = survey->collection->chunk->node;
+    }
+    return survey;
+}
+
 int conform_setup(void **state)
 {
     struct conform *c = calloc(1, sizeof *c);
@@ -22,14 +37,15 @@ int conform_setup(void **state)
     c->f = *state;
     *state = c;
     id_by = c->f->id;
-    conform_hash_by(c->f->hash);
-    c->f->make();
+    if (c->f->make != NULL) {
+        c->f->make();
+    }
     (void)snprintf(url, sizeof url, "%s%s", c->f->prefix, c->f->url());
     c->arena = dr_arena_create(4096);
     assert_non_null(c->arena);
     assert_ok(c, dr_batch_create(&c->batch, &c->err));
     assert_ok(c, dr_store_open(url, &c->s, &c->err));
-    assert_ok(c, dr_store_survey(c->s, c->f->database, NULL, &c->survey, &c->err));
+    c->survey = conform_survey(c);
     return 0;
 }
 
@@ -40,7 +56,9 @@ int conform_teardown(void **state)
     dr_store_close(c->s);
     dr_batch_destroy(c->batch);
     dr_arena_destroy(c->arena);
-    c->f->clean();
+    if (c->f->clean != NULL) {
+        c->f->clean();
+    }
     free(c);
     return 0;
 }
@@ -49,7 +67,7 @@ const char *conform_name(const struct conform *c, enum conform_collection of)
 {
     static char name[C_LIMIT][64];
     (void)snprintf(name[of], sizeof name[of], "%s.%s", c->f->database, conform_shape(of)->name);
-    return name[of];
+    return c->f->collection != NULL ? c->f->collection : name[of];
 }
 
 const char *conform_node(const struct conform *c, const char *sharded_node)
@@ -78,10 +96,7 @@ struct dr_range conform_range(const struct conform *c, enum conform_collection o
 {
     const struct dr_collection *from = conform_collection(c, of);
     assert_true(chunk < from->chunk_count);
-    struct dr_range range = {.node = from->chunk[chunk].node,
-                             .collection = from->name,
-                             .access = DR_BY_SCAN,
-                             .epoch = from->epoch};
+    struct dr_range range = conform_scan_range(c, of, from->chunk[chunk].node);
     if (from->sharding != DR_UNSHARDED) {
         range.access = from->sharding == DR_SHARDED_HASHED ? DR_BY_SHARD_HASHED : DR_BY_SHARD_RANGE;
         range.key_count = from->key_count;
@@ -108,8 +123,32 @@ struct dr_range conform_scan_range(const struct conform *c, enum conform_collect
                                    const char *node)
 {
     const struct dr_collection *from = conform_collection(c, of);
-    return (struct dr_range){
+    struct dr_range range = {
         .node = node, .collection = from->name, .access = DR_BY_SCAN, .epoch = from->epoch};
+    range.spec = c->f->spec != NULL ? c->f->spec(SELECT_ALL) : NULL;
+    if (c->f->complete_range != NULL) {
+        c->f->complete_range(&range);
+    }
+    return range;
+}
+
+void conform_select(struct conform *c, enum conform_selection selection, struct dr_range *range)
+{
+    if (c->f->spec != NULL) {
+        range->spec = c->f->spec(selection);
+    } else if (selection != SELECT_ALL) {
+        range->filter =
+            conform_filter(c, selection == SELECT_DEAD ? "{\"kind\": \"dead\"}" : "{\"id\": -5}");
+    }
+    if (c->f->complete_range != NULL) {
+        c->f->complete_range(range);
+    }
+}
+
+int64_t conform_id_in_text(const struct dr_item *item)
+{
+    DR_AUTO(free) char *text = dr_strndup(item->key, item->key_len);
+    return strtoll(text + strcspn(text, "0123456789"), NULL, 10);
 }
 
 const struct dr_filter *conform_filter(struct conform *c, const char *json)
@@ -146,21 +185,32 @@ int64_t conform_id(const struct dr_item *item)
 uint64_t conform_walk(struct conform *c, const struct dr_range *range,
                       const struct dr_budget *budget, uint32_t *seen, uint32_t seen_count)
 {
+    return conform_walk_from(c, range, budget, &conform_start, seen, seen_count);
+}
+
+uint64_t conform_walk_from(struct conform *c, const struct dr_range *range,
+                           const struct dr_budget *budget, const struct dr_cursor *from,
+                           uint32_t *seen, uint32_t seen_count)
+{
     struct dr_cursor *at = calloc(1, sizeof *at);
     uint64_t items = 0;
     uint64_t batches = 0;
     assert_non_null(at);
+    *at = *from;
     do {
         assert_ok(c, dr_store_scan(c->s, range, budget, at, c->batch, &c->err));
         assert_true(c->batch->count <= budget->items_max);
-        assert_true(c->batch->count <= 1 || c->batch->bytes <= budget->bytes_max);
+        assert_true(c->batch->count <= 1 || c->batch->bytes <= budget->bytes_max ||
+                    conform_exemption(c->f, "exact-bytes") != NULL);
         uint64_t bytes = 0;
         for (uint64_t i = 0; i < c->batch->count; i++) {
             const struct dr_item *item = &c->batch->item[i];
             int64_t id = conform_id(item);
             assert_true(id > 0 && id <= seen_count);
             seen[id - 1]++;
-            assert_int_equal(item->value != NULL, budget->with_values);
+            assert_true(budget->with_values ? item->value != NULL
+                                            : item->value == NULL || c->f->always_reads_values);
+            assert_true(i == 0 || bytes < budget->bytes_max);
             bytes += item->key_len + item->value_len;
         }
         assert_int_equal(bytes, c->batch->bytes);

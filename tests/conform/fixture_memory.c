@@ -102,6 +102,7 @@ static void set_health(const char *node, bool is_ok)
 }
 
 const struct conform_fixture conform_memory = {
+    .store = "memory",
     .name = "memory",
     .prefix = "",
     .database = "shop",

@@ -180,7 +180,7 @@ static void make_chunks(void)
     spread(C_EVENTS);
 }
 
-bool conform_mongodb_start(const struct conform_fixture *f)
+static bool start(const struct conform_fixture *f)
 {
     bool is_there = f->plain_node != NULL ? start_server(f->name, "set", f->plain_node, NULL)
                                           : start_server(f->name, "cluster", NODE_A, NODE_B);
@@ -192,11 +192,6 @@ bool conform_mongodb_start(const struct conform_fixture *f)
         make_indexes();
     }
     return is_there;
-}
-
-void conform_mongodb_stop(void)
-{
-    stop_server();
 }
 
 static void delete_all(mongoc_client_t *client, enum conform_collection of)
@@ -313,9 +308,10 @@ static const char *index_command(enum conform_collection of, bool is_drop)
 }
 
 #define MONGODB_FIXTURE                                                                            \
-    .prefix = "", .database = "shop", .make = make_rows, .clean = clean, .url = url,               \
-    .put = put_row, .remove = remove_row, .has = has_row, .count = count_rows, .is_routed = true,  \
-    .id = id_of, .hash = hash_value, .index_command = index_command
+    .store = "mongodb", .start = start, .stop = stop_server, .prefix = "", .database = "shop",     \
+    .make = make_rows, .clean = clean, .url = url, .put = put_row, .remove = remove_row,           \
+    .has = has_row, .count = count_rows, .is_routed = true, .id = id_of, .hash = hash_value,       \
+    .index_command = index_command
 
 const struct conform_fixture conform_mongodb_plain = {
     .name = "mongodb, a replica set", .plain_node = "main", MONGODB_FIXTURE};

@@ -252,6 +252,7 @@ static void bump_epoch(enum conform_collection of)
 }
 
 const struct conform_fixture conform_mariadb = {
+    .store = "mysql",
     .name = "mariadb",
     .prefix = "",
     .database = "shop",
@@ -269,6 +270,7 @@ const struct conform_fixture conform_mariadb = {
 };
 
 const struct conform_fixture conform_postgres = {
+    .store = "postgres",
     .name = "postgres",
     .prefix = "",
     .database = "shop",

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The fixtures of SQLite: a plain file, and a layout file with two shard files. */
+/* The fixtures of SQLite: a plain file, a layout file with two shard files, and a sharded table. */
 #include "conform/conform.h"
 
 #ifdef DROVER_STORE_SQLITE
@@ -10,6 +10,7 @@
 
 #include "base/sqlite.h"
 #include "base/str.h"
+#include "store/sharded.h"
 
 static char folder[64];
 static struct dr_err err;
@@ -24,7 +25,7 @@ static void must(enum dr_code rc)
 
 static bool is_plain(const char *node)
 {
-    return strcmp(node, "main") == 0;
+    return strcmp(node, NODE_A) != 0 && strcmp(node, NODE_B) != 0;
 }
 
 static void open_node(const char *node, struct dr_sqlite *out)
@@ -346,6 +347,7 @@ static const char *sharded_table(enum conform_collection of)
 
 const struct conform_fixture conform_sqlite_plain = {
     .name = "sqlite, plain file",
+    .store = "sqlite",
     .prefix = "",
     .database = "main",
     .plain_node = "main",
@@ -361,6 +363,7 @@ const struct conform_fixture conform_sqlite_plain = {
 
 const struct conform_fixture conform_sqlite_sharded = {
     .name = "sqlite, two shards",
+    .store = "sqlite",
     .prefix = "",
     .database = "shop",
     .make = make_sharded,
@@ -375,5 +378,114 @@ const struct conform_fixture conform_sqlite_sharded = {
     .unhash = forget_hash,
     .table = sharded_table,
 };
+
+/* ---- a sharded table: two shards, of which the first may have a second copy ---- */
+
+static const char *const first_holders[] = {"s0", "s1"};
+static const char second_holder[] = "s0-copy";
+static bool has_second_holder;
+
+static bool choose_copies(const struct conform_fixture *f)
+{
+    has_second_holder = f == &conform_sharded_copies;
+    return true;
+}
+
+static uint32_t route_key(uint32_t shard_count, const char *key, size_t key_bytes)
+{
+    return (uint32_t)(key[key_bytes - 1] - '0' + 1) % shard_count;
+}
+
+static enum dr_code read_map(const char *table, json_t **out, struct dr_err *why)
+{
+    if (strcmp(table, "orders") != 0) {
+        return dr_fail(why, DR_NOT_FOUND, "no table %s", table);
+    }
+    *out = json_pack(
+        "{s:[{s:s, s:[o, o*]}, {s:s, s:[o]}]}", "shards", "table", table, "urls",
+        json_sprintf("sqlite:%s/%s.db", folder, first_holders[0]),
+        has_second_holder ? json_sprintf("sqlite:%s/%s.db", folder, second_holder) : NULL, "table",
+        table, "urls", json_sprintf("sqlite:%s/%s.db", folder, first_holders[1]));
+    return DR_OK;
+}
+
+static void make_copy(const char *node, uint32_t shard)
+{
+    struct dr_sqlite sql;
+    open_node(node, &sql);
+    must(dr_sqlite_begin(&sql, &err));
+    create_table(&sql, C_ORDERS, true);
+    sqlite3_stmt *st = prepare_insert(&sql, C_ORDERS, true);
+    for (uint32_t n = shard; n < conform_row_count(C_ORDERS); n += 2) {
+        struct conform_row row;
+        conform_row(C_ORDERS, n, &row);
+        insert_row(&sql, st, &row);
+    }
+    (void)sqlite3_finalize(st);
+    must(dr_sqlite_commit(&sql, &err));
+    dr_sqlite_close(&sql);
+}
+
+static void make_table(void)
+{
+    static const struct dr_sharded_catalog catalog = {read_map, route_key};
+    dr_sharded_use(&catalog);
+    make_folder();
+    make_copy(first_holders[0], 0);
+    make_copy(first_holders[1], 1);
+    make_copy(second_holder, 0);
+}
+
+static const char *table_url(void)
+{
+    return DR_SHARDED_URL;
+}
+
+static const char *table_spec(enum conform_selection selection)
+{
+    static const char *const specs[] = {
+        [SELECT_ALL] = "{\"table\": \"orders\", \"where\": \"id > 0\"}",
+        [SELECT_DEAD] = "{\"table\": \"orders\", \"where\": \"kind = 'dead'\"}",
+        [SELECT_NONE] = "{\"table\": \"orders\", \"where\": \"id < 0\"}",
+    };
+    return specs[selection];
+}
+
+static void put_copies(const struct conform_row *row, const char *node)
+{
+    put_row(row, first_holders[row->n % 2]);
+    if (row->n % 2 == 0) {
+        put_row(row, second_holder);
+    }
+}
+
+static void remove_copies(enum conform_collection of, const char *node, int64_t id)
+{
+    remove_row(of, first_holders[(id - 1) % 2], id);
+    remove_row(of, second_holder, id);
+}
+
+static bool has_copy(enum conform_collection of, const char *node, int64_t id)
+{
+    return has_row(of, first_holders[(id - 1) % 2], id) ||
+           (has_second_holder && has_row(of, second_holder, id));
+}
+
+static uint64_t count_table(enum conform_collection of, const char *node)
+{
+    const uint64_t first = count_rows(of, first_holders[0]);
+    assert_true(!has_second_holder || count_rows(of, second_holder) == first);
+    return first + count_rows(of, first_holders[1]);
+}
+
+#define TABLE_FIXTURE                                                                              \
+    .start = choose_copies, .store = "catalog", .prefix = "", .database = "main",                  \
+    .plain_node = "main", .make = make_table, .clean = clean_folder, .url = table_url,             \
+    .put = put_copies, .remove = remove_copies, .has = has_copy, .count = count_table,             \
+    .spec = table_spec, .order_count = 40
+
+const struct conform_fixture conform_sharded_table = {.name = "sharded table", TABLE_FIXTURE};
+const struct conform_fixture conform_sharded_copies = {
+    .name = "sharded table with copies", .always_reads_values = true, TABLE_FIXTURE};
 
 #endif

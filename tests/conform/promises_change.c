@@ -85,7 +85,8 @@ static void erase_removes_exactly_the_batch(void **state)
 {
     struct conform *c = *state;
     struct dr_tally tally;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         struct dr_range range = conform_range(c, of, 0);
         conform_read(c, &range, 8, true);
         uint64_t count = c->batch->count;
@@ -143,7 +144,8 @@ static void a_scan_goes_on_after_its_rows_were_erased(void **state)
     struct dr_cursor *at = calloc(1, sizeof *at);
     struct dr_tally tally;
     assert_non_null(at);
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         uint64_t erased = 0;
         for (uint64_t i = 0; i < conform_collection(c, of)->chunk_count; i++) {
             struct dr_range range = conform_range(c, of, i);
@@ -175,7 +177,7 @@ static void a_row_changed_after_the_read_is_left_alone(void **state)
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_tally(&tally, count - 1, 0, 1);
     assert_true(conform_has(c, C_ORDERS, id));
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - (count - 1));
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - (count - 1));
 }
 
 static void a_row_erased_by_others_is_absent_and_the_rest_goes(void **state)
@@ -205,27 +207,45 @@ static void an_erase_marks_the_items_that_it_did_not_remove(void **state)
     assert_true(c->batch->item[2].has_stayed);
 }
 
-static void keys_alone_erase_only_what_is_still_selected(void **state)
+/* Reads the keys of dead orders, and takes the first one out of the selection. */
+static struct dr_range read_keys_and_revive_first(struct conform *c)
 {
-    struct conform *c = *state;
-    struct dr_tally tally;
     struct conform_row row;
     struct dr_range range = conform_range(c, C_ORDERS, 0);
-    range.filter = conform_filter(c, "{\"kind\": \"dead\"}");
-    conform_read(c, &range, 12, false);
-    uint64_t count = c->batch->count;
-    assert_true(count >= 4);
+    conform_select(c, SELECT_DEAD, &range);
+    conform_read(c, &range, c->f->spec != NULL ? 1000 : 12, false);
+    assert_true(c->batch->count >= 4);
     /* The first one is not dead any more; the second one changed, but still is. */
     int64_t live_id = conform_id(&c->batch->item[0]);
     conform_row(C_ORDERS, live_id - 1, &row);
     row.value[1] = (struct dr_value){.type = DR_V_TEXT, .data = "live", .len = 4};
     c->f->put(&row, conform_node(c, row.node));
-    change_row(c, C_ORDERS, conform_id(&c->batch->item[1]));
-    assert_probe(c, &range, count - 1, 0, 1);
+    if (!c->f->has_write_times) {
+        change_row(c, C_ORDERS, conform_id(&c->batch->item[1]));
+    }
+    return range;
+}
+
+static void a_probe_of_keys_alone_tells_what_is_no_longer_selected(void **state)
+{
+    struct conform *c = *state;
+    const struct dr_range range = read_keys_and_revive_first(c);
+    assert_probe(c, &range, c->batch->count - 1, 0, 1);
+}
+
+static void keys_alone_erase_only_what_is_still_selected(void **state)
+{
+    struct conform *c = *state;
+    struct dr_tally tally;
+    const struct dr_range range = read_keys_and_revive_first(c);
+    const uint64_t count = c->batch->count;
+    const int64_t live_id = conform_id(&c->batch->item[0]);
+    assert_ok(c, dr_store_probe(c->s, &range, c->batch, &tally, &c->err));
+    assert_int_equal(count_stayed(c), count);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_tally(&tally, count - 1, 0, 1);
     assert_true(conform_has(c, C_ORDERS, live_id));
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - (count - 1));
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - (count - 1));
 }
 
 static void keys_alone_spare_a_row_that_left_the_chunk(void **state)
@@ -259,7 +279,7 @@ static void an_erase_for_another_layout_is_stale_and_removes_nothing(void **stat
         }
         assert_int_equal(dr_store_erase(c->s, &range, c->batch, &tally, &c->err), DR_STALE);
         assert_tally(&tally, 0, 0, 0);
-        assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+        assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
     }
     if (c->f->bump_epoch != NULL) { /* under the epoch of now the very same erase works */
         struct dr_range range = conform_range(c, C_ORDERS, 0);
@@ -311,7 +331,7 @@ static void two_erasers_of_one_batch_erase_each_row_once(void **state)
     assert_int_equal(eraser[1].rc, DR_OK);
     assert_int_equal(eraser[0].tally.erased + eraser[1].tally.erased, c->batch->count);
     assert_int_equal(eraser[0].tally.absent + eraser[1].tally.absent, c->batch->count);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - c->batch->count);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - c->batch->count);
 }
 
 /* ---- probe ---- */
@@ -319,7 +339,8 @@ static void two_erasers_of_one_batch_erase_each_row_once(void **state)
 static void probe_tells_same_absent_and_changed_and_touches_nothing(void **state)
 {
     struct conform *c = *state;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         struct dr_range range = conform_range(c, of, 0);
         conform_read(c, &range, 8, true);
         uint64_t count = c->batch->count;
@@ -333,11 +354,25 @@ static void probe_tells_same_absent_and_changed_and_touches_nothing(void **state
 
 /* ---- restore ---- */
 
+/* To a probe, a new time of writing is a change. A dry run then compares the contents instead. */
+static void assert_back(struct conform *c, const struct dr_range *range, uint64_t same,
+                        uint64_t changed)
+{
+    struct dr_range dry = *range;
+    dry.restore = &(struct dr_restore){.mode = DR_RESTORE_DRY_RUN};
+    if (c->f->has_write_times) {
+        assert_restore(c, &dry, 0, same, changed);
+    } else {
+        assert_probe(c, range, same, 0, changed);
+    }
+}
+
 static void restore_puts_back_and_repeating_is_harmless(void **state)
 {
     struct conform *c = *state;
     struct dr_tally tally;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         uint64_t chunks = conform_collection(c, of)->chunk_count;
         for (uint64_t i = 0; i < chunks; i++) {
             struct dr_range range = conform_range(c, of, i);
@@ -347,7 +382,7 @@ static void restore_puts_back_and_repeating_is_harmless(void **state)
             assert_int_equal(tally.erased, count);
             assert_probe(c, &range, 0, count, 0);
             assert_restore(c, &range, count, 0, 0);
-            assert_probe(c, &range, count, 0, 0); /* byte for byte */
+            assert_back(c, &range, count, 0); /* byte for byte */
             assert_restore(c, &range, 0, count, 0);
             assert_int_equal(conform_total(c, of), conform_row_count(of));
         }
@@ -358,17 +393,18 @@ static void restored_rows_are_found_by_every_walk(void **state)
 {
     struct conform *c = *state;
     struct dr_tally tally;
-    uint32_t seen[EVENTS_COUNT] = {0};
+    const enum conform_collection of = c->f->spec != NULL ? C_ORDERS : C_EVENTS;
+    uint32_t seen[CONFORM_ROWS_MAX] = {0};
     struct dr_budget budget = conform_budget(10, true);
-    uint64_t chunks = conform_collection(c, C_EVENTS)->chunk_count;
+    uint64_t chunks = conform_collection(c, of)->chunk_count;
     for (uint64_t i = 0; i < chunks; i++) {
-        struct dr_range range = conform_range(c, C_EVENTS, i);
+        struct dr_range range = conform_range(c, of, i);
         conform_read(c, &range, 1000, true);
         assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
         assert_restore(c, &range, c->batch->count, 0, 0);
-        (void)conform_walk(c, &range, &budget, seen, EVENTS_COUNT);
+        (void)conform_walk(c, &range, &budget, seen, conform_row_count(of));
     }
-    for (uint32_t n = 0; n < EVENTS_COUNT; n++) {
+    for (uint32_t n = 0; n < conform_row_count(of); n++) {
         assert_int_equal(seen[n], 1);
     }
 }
@@ -383,9 +419,9 @@ static void restore_never_overwrites(void **state)
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     change_row(c, C_ORDERS, conform_id(&c->batch->item[1])); /* another row of that id */
     assert_restore(c, &range, count - 1, 0, 1);
-    assert_probe(c, &range, count - 1, 0, 1); /* the other one is still the other one */
+    assert_back(c, &range, count - 1, 1); /* the other one is still the other one */
     assert_restore(c, &range, 0, count - 1, 1);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
 static void a_conflict_is_rejected_with_its_key(void **state)
@@ -419,7 +455,7 @@ static void a_damaged_item_holds_back_no_other(void **state)
     assert_int_equal(tally.restored, 3);
     assert_int_equal(count_rejects(c), 1);
     assert_int_equal(c->batch->item[3].reject->cause, DR_REJECT_DAMAGED);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
 static void a_dry_run_counts_like_a_restore_and_writes_nothing(void **state)
@@ -437,7 +473,7 @@ static void a_dry_run_counts_like_a_restore_and_writes_nothing(void **state)
     assert_int_equal(count_rejects(c), 0);
     restore.mode = DR_RESTORE_DRY_RUN;
     assert_restore(c, &range, count - 1, 0, 1);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - count + 1);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - count + 1);
     restore.mode = DR_RESTORE_WRITE;
     assert_restore(c, &range, count - 1, 0, 1);
     assert_int_equal(json_array_size(restore.differences), 0);
@@ -472,9 +508,14 @@ static void restore_without_values_is_refused(void **state)
     conform_read(c, &range, 3, false);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     enum dr_code rc = dr_store_restore(c->s, &range, c->batch, &tally, &c->err);
-    assert_int_not_equal(rc, DR_OK);
-    assert_int_equal(dr_code_retry(rc), DR_RETRY_NEVER);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - 3);
+    if (rc == DR_OK && c->f->spec != NULL) { /* these stores refuse item by item */
+        assert_int_equal(tally.misfits, 3);
+        assert_int_equal(c->batch->item[0].reject->cause, DR_REJECT_DAMAGED);
+    } else {
+        assert_int_not_equal(rc, DR_OK);
+        assert_int_equal(dr_code_retry(rc), DR_RETRY_NEVER);
+    }
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - 3);
 }
 
 static void malformed_items_change_nothing(void **state)
@@ -486,12 +527,12 @@ static void malformed_items_change_nothing(void **state)
     assert_ok(c, dr_batch_add(c->batch, "\xff\xfe", 2, "\xff", 1, &c->err));
     assert_int_not_equal(dr_store_erase(c->s, &range, c->batch, &tally, &c->err), DR_OK);
     assert_int_not_equal(dr_store_probe(c->s, &range, c->batch, &tally, &c->err), DR_OK);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
     /* Nor does the failed erase take anything along with the next one. */
     conform_read(c, &range, 1, true);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_tally(&tally, 1, 0, 0);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT - 1);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS) - 1);
 }
 
 /* ---- command ---- */
@@ -516,9 +557,8 @@ static const struct dr_index *find_index(struct conform *c, const char *name)
     return NULL;
 }
 
-static void creating_and_dropping_an_index_is_idempotent(void **state)
+static void repeat_index_commands(struct conform *c)
 {
-    struct conform *c = *state;
     char text[512], drop[512] = "DROP INDEX \"drover_tmp\"";
     if (c->f->index_command != NULL) {
         dr_copy_text(text, sizeof text, c->f->index_command(C_ORDERS, false));
@@ -538,7 +578,45 @@ static void creating_and_dropping_an_index_is_idempotent(void **state)
     command_all(c, drop);
     command_all(c, drop);
     assert_null(find_index(c, "drover_tmp"));
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
+}
+
+static void a_command_and_its_inverse_may_be_repeated(void **state)
+{
+    struct conform *c = *state;
+    if (c->f->command == NULL) {
+        repeat_index_commands(c);
+        return;
+    }
+    assert_false(c->f->is_command_done());
+    for (int i = 0; i < 4; i++) {
+        command_all(c, i < 2 ? c->f->command : c->f->undo_command);
+        assert_int_equal(c->f->is_command_done(), i < 2);
+    }
+}
+
+/* So a store cannot be exempt from the promises of a call that it has. */
+static void calls_are_unsupported_exactly_where_the_store_is_exempt(void **state)
+{
+    struct conform *c = *state;
+    const bool has_items = conform_exemption(c->f, "items") == NULL;
+    const struct dr_range range =
+        has_items ? conform_range(c, C_ORDERS, 0)
+                  : (struct dr_range){c->survey->node[0], "main.orders", .access = DR_BY_SCAN};
+    const struct dr_budget budget = conform_budget(1, true);
+    const enum dr_code expected = has_items ? DR_OK : DR_UNSUPPORTED;
+    DR_AUTO(survey) struct dr_survey *survey = NULL;
+    struct dr_tally tally;
+    assert_int_equal(dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err),
+                     expected);
+    assert_ok(c, has_items ? DR_OK : dr_batch_add(c->batch, "1", 1, "1", 1, &c->err));
+    assert_int_equal(dr_store_probe(c->s, &range, c->batch, &tally, &c->err), expected);
+    assert_int_equal(dr_store_erase(c->s, &range, c->batch, &tally, &c->err), expected);
+    assert_int_equal(dr_store_restore(c->s, &range, c->batch, &tally, &c->err), expected);
+    assert_int_equal(dr_store_survey(c->s, c->f->database, NULL, &survey, &c->err),
+                     conform_exemption(c->f, "items filters") == NULL ? DR_OK : DR_UNSUPPORTED);
+    assert_int_equal(dr_store_command(c->s, range.node, "make coffee", &c->err) == DR_UNSUPPORTED,
+                     conform_exemption(c->f, "commands") != NULL);
 }
 
 static void a_dropped_index_is_not_walked(void **state)
@@ -548,7 +626,7 @@ static void a_dropped_index_is_not_walked(void **state)
     struct dr_range range = conform_scan_range(c, C_ORDERS, conform_node(c, NODE_A));
     range.access = DR_BY_INDEX;
     range.index = "drover_gone";
-    enum dr_code rc = dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err);
+    enum dr_code rc = dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err);
     assert_int_not_equal(rc, DR_OK);
     assert_non_null(strstr(c->err.msg, "drover_gone"));
 }
@@ -593,7 +671,8 @@ static void an_empty_collection_is_dropped_and_made_again(void **state)
 static void a_collection_with_rows_is_not_dropped(void **state)
 {
     struct conform *c = *state;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         const struct dr_collection *found = conform_collection(c, of);
         for (uint64_t i = 0; found->drop_text != NULL && i < found->chunk_count; i++) {
             const char *node = found->chunk[i].node;
@@ -615,7 +694,7 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     enum dr_code rc = DR_NOMEM;
     for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
         (void)dr_mem_fail_at(n);
-        rc = dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err);
+        rc = dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err);
         (void)dr_mem_fail_at(0);
         assert_true(rc == DR_OK || rc == DR_NOMEM);
     }
@@ -624,7 +703,7 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     uint64_t count = c->batch->count;
     rc = DR_NOMEM;
     for (n = 1; rc != DR_OK && n < ALLOCATIONS_MAX; n++) {
-        assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+        assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
         (void)dr_mem_fail_at(n);
         rc = dr_store_erase(c->s, &range, c->batch, &tally, &c->err);
         (void)dr_mem_fail_at(0);
@@ -641,36 +720,39 @@ static void short_memory_is_said_and_changes_nothing(void **state)
     }
     assert_int_equal(rc, DR_OK);
     assert_int_equal(tally.restored + tally.same, count);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
 const struct CMUnitTest conform_changing[] = {
     PROMISE(erase_removes_exactly_the_batch),
     PROMISE(a_repeated_erase_erases_nothing_more),
-    PROMISE(an_item_named_twice_is_erased_once),
+    PROMISE_IF("delete-counts", an_item_named_twice_is_erased_once),
     PROMISE(a_scan_goes_on_after_its_rows_were_erased),
     PROMISE(a_row_changed_after_the_read_is_left_alone),
     PROMISE(a_row_erased_by_others_is_absent_and_the_rest_goes),
     PROMISE(an_erase_marks_the_items_that_it_did_not_remove),
-    PROMISE(keys_alone_erase_only_what_is_still_selected),
-    PROMISE_IF(NEEDS_SHARDS, keys_alone_spare_a_row_that_left_the_chunk),
-    PROMISE(an_erase_for_another_layout_is_stale_and_removes_nothing),
-    PROMISE(two_erasers_of_one_batch_erase_each_row_once),
+    PROMISE_IF("bare-keys selective-probes",
+               a_probe_of_keys_alone_tells_what_is_no_longer_selected),
+    PROMISE_IF("bare-keys", keys_alone_erase_only_what_is_still_selected),
+    PROMISE_IF("chunks", keys_alone_spare_a_row_that_left_the_chunk),
+    PROMISE_IF("epochs", an_erase_for_another_layout_is_stale_and_removes_nothing),
+    PROMISE_IF("delete-counts", two_erasers_of_one_batch_erase_each_row_once),
     PROMISE(probe_tells_same_absent_and_changed_and_touches_nothing),
     PROMISE(restore_puts_back_and_repeating_is_harmless),
     PROMISE(restored_rows_are_found_by_every_walk),
     PROMISE(restore_never_overwrites),
     PROMISE(a_conflict_is_rejected_with_its_key),
-    PROMISE_IF(NEEDS_SCHEMA, a_damaged_item_holds_back_no_other),
+    PROMISE_IF("misfits", a_damaged_item_holds_back_no_other),
     PROMISE(a_dry_run_counts_like_a_restore_and_writes_nothing),
     PROMISE(identity_is_the_same_after_writes_and_for_another_handle),
-    PROMISE(restore_without_values_is_refused),
+    PROMISE_IF("bare-keys", restore_without_values_is_refused),
     PROMISE(malformed_items_change_nothing),
-    PROMISE(creating_and_dropping_an_index_is_idempotent),
-    PROMISE(a_dropped_index_is_not_walked),
-    PROMISE(an_unknown_command_is_refused),
-    PROMISE_IF(NEEDS_DROP, an_empty_collection_is_dropped_and_made_again),
-    PROMISE(a_collection_with_rows_is_not_dropped),
-    PROMISE(short_memory_is_said_and_changes_nothing),
+    PROMISE_WITHOUT_ITEMS("commands", a_command_and_its_inverse_may_be_repeated),
+    PROMISE_WITHOUT_ITEMS("", calls_are_unsupported_exactly_where_the_store_is_exempt),
+    PROMISE_IF("indexes", a_dropped_index_is_not_walked),
+    PROMISE_WITHOUT_ITEMS("commands", an_unknown_command_is_refused),
+    PROMISE_IF("drops recreation", an_empty_collection_is_dropped_and_made_again),
+    PROMISE_IF("drops", a_collection_with_rows_is_not_dropped),
+    PROMISE_IF("memory-errors", short_memory_is_said_and_changes_nothing),
 };
 const size_t conform_changing_count = sizeof conform_changing / sizeof conform_changing[0];

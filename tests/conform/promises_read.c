@@ -31,11 +31,11 @@ static void survey_lists_exactly_the_collections_in_order(void **state)
     struct conform *c = *state;
     assert_string_equal(c->survey->database, c->f->database);
     assert_int_equal(c->survey->node_count, c->f->plain_node != NULL ? 1 : 2);
-    assert_int_equal(c->survey->collection_count, C_LIMIT);
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
-        const struct dr_collection *found = &c->survey->collection[of];
+    assert_int_equal(c->survey->collection_count, c->f->spec != NULL ? 1 : C_LIMIT);
+    FOR_EACH_COLLECTION(c, of)
+    {
+        const struct dr_collection *found = &c->survey->collection[c->f->spec != NULL ? 0 : of];
         assert_string_equal(found->name, conform_name(c, of));
-        assert_int_equal(found->rows_total, conform_row_count(of));
         assert_int_equal(found->rows_matched, conform_row_count(of));
         assert_false(found->is_view || found->is_system || found->has_triggers ||
                      found->has_reference);
@@ -45,7 +45,8 @@ static void survey_lists_exactly_the_collections_in_order(void **state)
 static void survey_tells_the_layout(void **state)
 {
     struct conform *c = *state;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         const struct conform_shape *shape = conform_shape(of);
         const struct dr_collection *found = conform_collection(c, of);
         bool is_sharded = c->f->plain_node == NULL && shape->sharding != DR_UNSHARDED;
@@ -107,13 +108,22 @@ static void assert_survey_counts(struct conform *c, const struct dr_survey *surv
         assert_int_equal(found->chunk[0].rows, total);
     }
     assert_int_equal(found->rows_matched, total);
-    assert_int_equal(found->rows_total, conform_row_count(of));
+}
+
+static void survey_counts_all_rows(void **state)
+{
+    struct conform *c = *state;
+    FOR_EACH_COLLECTION(c, of)
+    {
+        assert_int_equal(conform_collection(c, of)->rows_total, conform_row_count(of));
+    }
 }
 
 static void survey_counts_each_chunk(void **state)
 {
     struct conform *c = *state;
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         assert_survey_counts(c, c->survey, of, NULL);
     }
 }
@@ -124,7 +134,8 @@ static void survey_counts_what_the_filter_selects(void **state)
     struct dr_survey *survey = NULL;
     const struct dr_filter *filter = conform_filter(c, "{\"id\": {\"lt\": 21}}");
     assert_ok(c, dr_store_survey(c->s, c->f->database, filter, &survey, &c->err));
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         const struct dr_collection *found = conform_find(survey, conform_name(c, of));
         assert_non_null(found);
         assert_int_equal(found->rows_matched, 20);
@@ -136,8 +147,7 @@ static void survey_counts_what_the_filter_selects(void **state)
 static void survey_is_the_same_twice(void **state)
 {
     struct conform *c = *state;
-    struct dr_survey *again = NULL;
-    assert_ok(c, dr_store_survey(c->s, c->f->database, NULL, &again, &c->err));
+    struct dr_survey *again = conform_survey(c);
     assert_int_equal(again->node_count, c->survey->node_count);
     for (uint32_t i = 0; i < again->node_count; i++) {
         assert_string_equal(again->node[i], c->survey->node[i]);
@@ -234,15 +244,17 @@ static void unknown_nodes_are_refused(void **state)
     conform_read(c, &range, 10, true);
     range.node = "nowhere";
     assert_true(is_not_known(dr_store_health(c->s, "nowhere", &health, &c->err)));
-    assert_true(is_not_known(dr_store_command(c->s, "nowhere", "drop index x", &c->err)));
+    assert_true(conform_exemption(c->f, "commands") != NULL ||
+                is_not_known(dr_store_command(c->s, "nowhere", "drop index x", &c->err)));
     assert_true(is_not_known(dr_store_count(c->s, &range, &rows, &c->err)));
     assert_true(is_not_known(dr_store_probe(c->s, &range, c->batch, &tally, &c->err)));
     assert_true(is_not_known(dr_store_erase(c->s, &range, c->batch, &tally, &c->err)));
     assert_true(is_not_known(dr_store_restore(c->s, &range, c->batch, &tally, &c->err)));
     assert_non_null(strstr(c->err.msg, "nowhere"));
-    assert_true(is_not_known(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err)));
+    assert_true(
+        is_not_known(dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err)));
     assert_int_equal(c->batch->count, 0);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
 static void missing_collections_are_not_found(void **state)
@@ -289,7 +301,8 @@ static void chunks_give_each_row_exactly_once_whatever_the_budget(void **state)
 {
     struct conform *c = *state;
     static const uint64_t items_max[] = {1, 3, 7, 1000, UINT64_MAX};
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         for (size_t i = 0; i < sizeof items_max / sizeof items_max[0]; i++) {
             struct dr_budget budget = conform_budget(items_max[i], i % 2 == 0);
             walk_whole(c, of, &budget);
@@ -306,6 +319,13 @@ static void a_tiny_byte_budget_still_gives_one_item(void **state)
         budget.bytes_max = bytes_max[i];
         walk_whole(c, C_ORDERS, &budget);
     }
+}
+
+static void a_batch_of_several_items_never_exceeds_its_bytes(void **state)
+{
+    struct dr_budget budget = conform_budget(1000, true);
+    budget.bytes_max = 1000;
+    walk_whole(*state, C_ORDERS, &budget);
 }
 
 static void an_elapsed_time_budget_still_makes_progress(void **state)
@@ -365,7 +385,11 @@ static void a_row_on_a_node_without_its_chunk_is_in_no_chunk(void **state)
 static void a_scan_of_the_nodes_gives_each_row_exactly_once(void **state)
 {
     struct conform *c = *state;
-    for (enum conform_collection of = 0; of < C_SETTINGS; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
+        if (of == C_SETTINGS) {
+            continue;
+        }
         forget_seen();
         for (uint32_t i = 0; i < c->survey->node_count; i++) {
             struct dr_range range = conform_scan_range(c, of, c->survey->node[i]);
@@ -411,7 +435,7 @@ static void an_index_walk_gives_each_row_exactly_once(void **state)
             range.access = DR_BY_INDEX;
             range.index = found->index[x].name;
             assert_int_equal(all[k], C_PAIRS);
-            if (dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err) == DR_OK) {
+            if (dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err) == DR_OK) {
                 walk_index(c, all[k], range.index);
             }
         }
@@ -429,16 +453,20 @@ static void an_empty_range_ends_at_once(void **state)
         range.from = (struct dr_bound){1, {{.type = DR_V_INT, .i = 1000000}}};
         range.upto = (struct dr_bound){1, {{.type = DR_V_INT, .i = 1000001}}};
     } else {
-        range.filter = conform_filter(c, "{\"id\": -5}");
+        conform_select(c, SELECT_NONE, &range);
     }
-    assert_ok(c, dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err));
+    struct dr_cursor at = {0};
+    do { /* a store that selects by a spec may first have candidates to look at */
+        assert_ok(c, dr_store_scan(c->s, &range, &budget, &at, c->batch, &c->err));
+        at = c->batch->after;
+    } while (c->f->spec != NULL && c->batch->count == 0 && !c->batch->is_end);
     assert_int_equal(c->batch->count, 0);
     assert_true(c->batch->is_end);
     assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
     assert_int_equal(rows, 0);
     assert_ok(c, dr_store_erase(c->s, &range, c->batch, &tally, &c->err));
     assert_int_equal(tally.erased + tally.absent + tally.changed, 0);
-    assert_int_equal(conform_total(c, C_ORDERS), ORDERS_COUNT);
+    assert_int_equal(conform_total(c, C_ORDERS), conform_row_count(C_ORDERS));
 }
 
 static void lying_hashes_are_never_skipped(void **state)
@@ -470,7 +498,8 @@ static void a_lie_within_the_chunk_is_found_too(void **state)
     struct dr_range range = conform_range(c, C_EVENTS, 2);
     conform_read(c, &range, 1000, false);
     c->f->lie(range.node, conform_id(&c->batch->item[c->batch->count - 1]), 4242);
-    assert_int_equal(dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err), DR_CORRUPT);
+    assert_int_equal(dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err),
+                     DR_CORRUPT);
 }
 
 /* Its chunk cannot be told by any index: some walk must stumble over it, none may give it. */
@@ -491,7 +520,8 @@ static void a_row_without_a_stored_hash_is_not_skipped_quietly(void **state)
         c->f->unhash(range.node, conform_id(&c->batch->item[2]));
         for (uint64_t i = 0; i < 4; i++) {
             range = conform_range(c, C_EVENTS, i);
-            enum dr_code rc = dr_store_scan(c->s, &range, &budget, NULL, c->batch, &c->err);
+            enum dr_code rc =
+                dr_store_scan(c->s, &range, &budget, &conform_start, c->batch, &c->err);
             assert_true(rc == DR_OK || rc == DR_CORRUPT);
             is_found = is_found || rc == DR_CORRUPT;
         }
@@ -505,7 +535,8 @@ static void a_damaged_position_is_refused(void **state)
     struct dr_budget budget = conform_budget(5, true);
     struct dr_cursor *at = calloc(1, sizeof *at);
     assert_non_null(at);
-    for (enum conform_collection of = 0; of < C_LIMIT; of++) {
+    FOR_EACH_COLLECTION(c, of)
+    {
         struct dr_range range = conform_range(c, of, 0);
         conform_read(c, &range, 5, true);
         struct dr_cursor good = c->batch->after;
@@ -523,26 +554,54 @@ static void a_damaged_position_is_refused(void **state)
     free(at);
 }
 
+/* Reads some rows, and lets another handle continue. Returns how many rows were given again. With
+ * `cuts`, it also continues from each shortened cursor that the store accepts. */
+static uint64_t resume_walk(struct conform *c, bool cuts)
+{
+    const struct dr_range range = conform_range(c, C_ORDERS, 0);
+    const struct dr_budget budget = conform_budget(1000, false);
+    uint32_t first[ORDERS_COUNT] = {0};
+    uint64_t rows = 0, given = 0;
+    assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
+    conform_read(c, &range, 11, false);
+    const uint64_t first_count = c->batch->count;
+    struct dr_cursor at = c->batch->after;
+    for (uint64_t i = 0; i < first_count; i++) {
+        first[conform_id(&c->batch->item[i]) - 1]++;
+    }
+    dr_store_close(c->s);
+    assert_ok(c, dr_store_open(dr_arena_printf(c->arena, "%s%s", c->f->prefix, c->f->url()), &c->s,
+                               &c->err));
+    for (const uint32_t whole = at.len; at.len > 0 && (cuts || at.len == whole); at.len--) {
+        if (at.len < whole &&
+            dr_store_scan(c->s, &range, &budget, &at, c->batch, &c->err) != DR_OK) {
+            continue;
+        }
+        uint64_t distinct = 0;
+        memcpy(seen, first, sizeof first);
+        given = first_count + conform_walk_from(c, &range, &budget, &at, seen, ORDERS_COUNT);
+        for (uint32_t n = 0; n < ORDERS_COUNT; n++) {
+            distinct += seen[n] > 0;
+        }
+        assert_int_equal(distinct, rows);
+    }
+    assert_true(given >= rows);
+    return given - rows;
+}
+
 static void a_position_is_good_for_another_handle(void **state)
 {
-    struct conform *c = *state;
-    struct dr_range range = conform_range(c, C_ORDERS, 0);
-    struct dr_budget budget = conform_budget(1000, true);
-    struct dr_store *other = NULL;
-    struct dr_cursor *at = calloc(1, sizeof *at);
-    uint64_t rows = 0;
-    char url[512];
-    assert_non_null(at);
-    (void)snprintf(url, sizeof url, "%s%s", c->f->prefix, c->f->url());
-    assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
-    conform_read(c, &range, 5, true);
-    *at = c->batch->after;
-    assert_ok(c, dr_store_open(url, &other, &c->err));
-    assert_ok(c, dr_store_scan(other, &range, &budget, at, c->batch, &c->err));
-    assert_int_equal(c->batch->count, rows - 5);
-    assert_true(c->batch->is_end);
-    dr_store_close(other);
-    free(at);
+    (void)resume_walk(*state, false);
+}
+
+static void a_shortened_position_skips_no_row(void **state)
+{
+    (void)resume_walk(*state, true);
+}
+
+static void a_resumed_walk_repeats_no_row(void **state)
+{
+    assert_int_equal(resume_walk(*state, false), 0);
 }
 
 /* ---- filters ---- */
@@ -637,16 +696,33 @@ static void filters_select_exactly_what_they_say(void **state)
             struct dr_range range = conform_range(c, C_ORDERS, i);
             range.filter = filter;
             uint64_t rows = 0;
-            uint64_t items = conform_walk(c, &range, &budget, seen, ORDERS_COUNT);
+            uint64_t items = conform_walk(c, &range, &budget, seen, conform_row_count(C_ORDERS));
             assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
             assert_int_equal(rows, items);
         }
-        for (uint32_t n = 0; n < ORDERS_COUNT; n++) {
+        for (uint32_t n = 0; n < conform_row_count(C_ORDERS); n++) {
             if (seen[n] != (filters[k].is_wanted(n) ? 1U : 0U)) {
                 print_error("%s: row %u was given %u times\n", filters[k].json, n, seen[n]);
                 fail();
             }
         }
+    }
+}
+
+static void a_walk_and_a_count_agree_on_the_selected_rows(void **state)
+{
+    struct conform *c = *state;
+    const struct dr_budget budget = conform_budget(4, true);
+    forget_seen();
+    for (uint64_t i = 0; i < conform_collection(c, C_ORDERS)->chunk_count; i++) {
+        struct dr_range range = conform_range(c, C_ORDERS, i);
+        uint64_t rows = 0;
+        conform_select(c, SELECT_DEAD, &range);
+        assert_ok(c, dr_store_count(c->s, &range, &rows, &c->err));
+        assert_int_equal(conform_walk(c, &range, &budget, seen, ORDERS_COUNT), rows);
+    }
+    for (uint32_t n = 0; n < conform_row_count(C_ORDERS); n++) {
+        assert_int_equal(seen[n], is_dead(n));
     }
 }
 
@@ -678,28 +754,38 @@ const struct CMUnitTest conform_reading[] = {
     PROMISE(survey_lists_exactly_the_collections_in_order),
     PROMISE(survey_tells_the_layout),
     PROMISE(survey_counts_each_chunk),
-    PROMISE(survey_counts_what_the_filter_selects),
-    PROMISE(survey_is_the_same_twice),
-    PROMISE(survey_of_an_unknown_database_has_no_collections),
+    PROMISE_IF("totals", survey_counts_all_rows),
+    PROMISE_IF("filters", survey_counts_what_the_filter_selects),
+    PROMISE_WITHOUT_ITEMS("", survey_is_the_same_twice),
+    PROMISE_IF("filters", survey_of_an_unknown_database_has_no_collections),
     PROMISE(epoch_is_the_surveyed_one_until_the_layout_changes),
-    PROMISE(health_of_each_node_has_a_term),
-    PROMISE_IF(NEEDS_SET_HEALTH, health_of_an_unwell_node_says_why_and_how_long_to_wait),
-    PROMISE(unknown_nodes_are_refused),
-    PROMISE(missing_collections_are_not_found),
+    PROMISE_WITHOUT_ITEMS("", health_of_each_node_has_a_term),
+    PROMISE_IF("brakes", health_of_an_unwell_node_says_why_and_how_long_to_wait),
+    PROMISE_IF("nodes", unknown_nodes_are_refused),
+    PROMISE_IF("collections", missing_collections_are_not_found),
     PROMISE(chunks_give_each_row_exactly_once_whatever_the_budget),
     PROMISE(a_tiny_byte_budget_still_gives_one_item),
     PROMISE(an_elapsed_time_budget_still_makes_progress),
-    PROMISE_IF(NEEDS_SHARDS, null_and_mixed_keys_lie_in_the_chunk_their_order_says),
-    PROMISE_IF(NEEDS_SHARDS, a_row_on_a_node_without_its_chunk_is_in_no_chunk),
+    PROMISE_IF("chunks", null_and_mixed_keys_lie_in_the_chunk_their_order_says),
+    PROMISE_IF("chunks", a_row_on_a_node_without_its_chunk_is_in_no_chunk),
     PROMISE(a_scan_of_the_nodes_gives_each_row_exactly_once),
-    PROMISE(an_index_walk_gives_each_row_exactly_once),
+    PROMISE_IF("indexes", an_index_walk_gives_each_row_exactly_once),
     PROMISE(an_empty_range_ends_at_once),
-    PROMISE_IF(NEEDS_UNHASH, a_row_without_a_stored_hash_is_not_skipped_quietly),
-    PROMISE(a_damaged_position_is_refused),
-    PROMISE(a_position_is_good_for_another_handle),
-    PROMISE_IF(NEEDS_LIE, lying_hashes_are_never_skipped),
-    PROMISE_IF(NEEDS_LIE, a_lie_within_the_chunk_is_found_too),
-    PROMISE_IF(NEEDS_MIXED_TYPES, filters_select_exactly_what_they_say),
-    PROMISE(filters_count_alike_in_a_survey),
+    PROMISE_IF("chunks missing-hashes", a_row_without_a_stored_hash_is_not_skipped_quietly),
+    PROMISE_IF("checked-cursors", a_damaged_position_is_refused),
+    PROMISE_IF("exact-cursors", a_resumed_walk_repeats_no_row),
+    PROMISE_IF("chunks hashes", lying_hashes_are_never_skipped),
+    PROMISE_IF("chunks hashes", a_lie_within_the_chunk_is_found_too),
+    PROMISE_IF("filters mixed-types", filters_select_exactly_what_they_say),
+    PROMISE_IF("filters", filters_count_alike_in_a_survey),
 };
 const size_t conform_reading_count = sizeof conform_reading / sizeof conform_reading[0];
+
+/* For a store that selects by a filter, the promises above imply these. */
+const struct CMUnitTest conform_by_spec[] = {
+    PROMISE(a_walk_and_a_count_agree_on_the_selected_rows),
+    PROMISE_IF("exact-bytes", a_batch_of_several_items_never_exceeds_its_bytes),
+    PROMISE(a_position_is_good_for_another_handle),
+    PROMISE_IF("ordered-names", a_shortened_position_skips_no_row),
+};
+const size_t conform_by_spec_count = sizeof conform_by_spec / sizeof conform_by_spec[0];

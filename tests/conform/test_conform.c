@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels: core=!mongodb slow mysql */
+/* labels: core=!mongodb+qdrant+s3+manticore slow mysql */
 /* Runs the one list of promises on every store adapter this build has.
- * Usage: test_conform [PART], for the fixtures whose names contain PART, or with !PART the others.
+ * Usage: test_conform [[!]PART[+PART...]], for the fixtures whose names contain one of the parts,
+ * or with ! the others.
  */
 #include <stdio.h>
 #include <string.h>
 
+#include "base/words.h"
 #include "conform/conform.h"
+#include "store/description.h"
 
 enum { TESTS_MAX = 128 };
 
@@ -16,30 +19,54 @@ static bool is_server_missing;
 static bool is_wanted(const struct conform_fixture *f)
 {
     bool is_negated = wanted[0] == '!';
-    return (strstr(f->name, wanted + is_negated) != NULL) != is_negated;
+    DR_AUTO(free) char *parts = dr_strdup(wanted + is_negated);
+    for (char *rest = parts; rest != NULL;) {
+        if (strstr(f->name, strsep(&rest, "+")) != NULL) {
+            return !is_negated;
+        }
+    }
+    return is_negated;
 }
 
-static bool applies(enum conform_need need, const struct conform_fixture *f)
+const char *conform_exemption(const struct conform_fixture *f, const char *needs)
 {
-    switch (need) {
-    case NEEDS_NOTHING:
-        return true;
-    case NEEDS_SHARDS:
-        return f->plain_node == NULL;
-    case NEEDS_SET_HEALTH:
-        return f->set_health != NULL;
-    case NEEDS_LIE:
-        return f->lie != NULL;
-    case NEEDS_UNHASH:
-        return f->unhash != NULL;
-    case NEEDS_MIXED_TYPES:
-        return !f->has_typed_columns; /* test_sql_store.c covers their filters */
-    case NEEDS_DROP:
-        return !f->cannot_drop;
-    case NEEDS_SCHEMA:
-        return !f->has_no_schema;
+    const struct dr_store_exemption *e = dr_store_describe_name(f->store)->exemptions;
+    for (; e != NULL && e->promise != NULL; e++) {
+        DR_AUTO(free) char *words = dr_strdup(e->promise);
+        for (char *rest = words; rest != NULL;) {
+            if (dr_is_listed(strsep(&rest, " "), needs)) {
+                return e->reason;
+            }
+        }
     }
-    return true;
+    return NULL;
+}
+
+/* Why the fixture cannot arrange what a promise needs, or NULL. */
+static const char *find_fixture_limit(const struct conform_fixture *f, const char *needs)
+{
+    const struct {
+        const char *need;
+        bool is_missing;
+        const char *reason;
+    } limits[] = {
+        {"chunks", f->plain_node != NULL, "the fixture has one node"},
+        {"brakes", f->set_health == NULL, "the fixture cannot overload a node"},
+        {"hashes", f->lie == NULL, "the fixture cannot change a stored hash"},
+        {"missing-hashes", f->unhash == NULL, "the fixture cannot remove a stored hash"},
+        {"mixed-types", f->has_typed_columns, "the fixture's columns have one type each"},
+        {"recreation", f->cannot_drop, "the fixture's tables cannot be created again"},
+        {"bare-keys", f->always_reads_values, "the fixture's copies are found by their values"},
+        {"ordered-names", f->skips_folders,
+         "SeaweedFS skips a folder if a listing starts at its name"},
+        {"misfits", f->has_no_schema, "the fixture has no schema"},
+    };
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        if (limits[i].is_missing && dr_is_listed(limits[i].need, needs)) {
+            return limits[i].reason;
+        }
+    }
+    return NULL;
 }
 
 static void skip_promise(void **state)
@@ -58,9 +85,14 @@ static int run_list(const char *what, const struct CMUnitTest *list, size_t list
     if (!is_wanted(f)) {
         return 0;
     }
+    conform_use(f);
     assert_true(list_count <= TESTS_MAX);
     for (size_t i = 0; i < list_count; i++) {
-        if (applies((enum conform_need)(uintptr_t)list[i].initial_state, f)) {
+        const char *reason = conform_exemption(f, list[i].initial_state);
+        reason = reason != NULL ? reason : find_fixture_limit(f, list[i].initial_state);
+        if (reason != NULL) {
+            (void)printf("conform: %s: %s does not apply: %s\n", f->name, list[i].name, reason);
+        } else {
             const struct CMUnitTest skipped = {.name = list[i].name, .test_func = skip_promise};
             test[count] = is_server_missing ? skipped : list[i];
             test[count++].initial_state = (void *)(uintptr_t)f;
@@ -68,49 +100,87 @@ static int run_list(const char *what, const struct CMUnitTest *list, size_t list
     }
     (void)snprintf(name, sizeof name, "%s: %s", f->name, what);
     int failed = _cmocka_run_group_tests(name, test, count, NULL, NULL);
-    (void)printf("conform: %s: %zu promises, %d broken\n", name, count, failed);
+    (void)printf("conform: %s: %zu promises, %d broken; %zu more do not apply\n", name, count,
+                 failed, list_count - count);
     return failed;
 }
 
 static int run_promises(const struct conform_fixture *f)
 {
-    return run_list("looking", conform_reading, conform_reading_count, f) +
-           run_list("changing", conform_changing, conform_changing_count, f);
-}
-
-#ifdef DROVER_STORE_MONGODB
-static int run_on_mongodb(const struct conform_fixture *f)
-{
     if (!is_wanted(f)) {
         return 0;
     }
-    is_server_missing = !conform_mongodb_start(f);
-    int failed = run_promises(f);
+    conform_use(f);
+    is_server_missing = f->start != NULL && !f->start(f);
+    int failed = run_list("looking", conform_reading, conform_reading_count, f);
+    if (f->spec != NULL) {
+        failed += run_list("looking by a spec", conform_by_spec, conform_by_spec_count, f);
+    }
+    failed += run_list("changing", conform_changing, conform_changing_count, f);
+    if (f->stop != NULL && !is_server_missing) {
+        f->stop();
+    }
     is_server_missing = false;
-    conform_mongodb_stop();
     return failed;
 }
+
+static const struct conform_fixture *const fixtures[] = {
+    &conform_memory,
+#ifdef DROVER_STORE_SQLITE
+    &conform_sqlite_plain,
+    &conform_sqlite_sharded,
+    &conform_sharded_table,
+    &conform_sharded_copies,
 #endif
+#if defined DROVER_STORE_MARIADB && defined DROVER_STORE_POSTGRES
+    &conform_mariadb,
+    &conform_postgres,
+#endif
+#ifdef DROVER_STORE_MONGODB
+    &conform_mongodb_plain,
+    &conform_mongodb_sharded,
+#endif
+#ifdef DROVER_STORE_REDIS
+    &conform_redis_strings,
+    &conform_redis_hashes,
+#endif
+#ifdef DROVER_STORE_QDRANT
+    &conform_qdrant,
+#endif
+#ifdef DROVER_S3
+    &conform_s3,
+#endif
+#ifdef DROVER_STORE_MANTICORE
+    &conform_manticore,
+#endif
+    NULL,
+};
+
+/* The SQL servers' fixtures are left out unless both clients are built. */
+static void every_adapter_has_a_fixture(void **state)
+{
+    for (const struct dr_store_description *const *d = dr_store_descriptions(); *d != NULL; d++) {
+        bool is_covered =
+            (*d)->ops == NULL || (*d)->is_internal || dr_is_listed((*d)->name, "mysql postgres");
+        for (size_t i = 0; fixtures[i] != NULL; i++) {
+            is_covered |= strcmp(fixtures[i]->store, (*d)->name) == 0;
+        }
+        if (!is_covered) {
+            fail_msg("%s has no fixture", (*d)->name);
+        }
+    }
+}
 
 int main(int argc, char **argv)
 {
+    const struct CMUnitTest coverage[] = {cmocka_unit_test(every_adapter_has_a_fixture)};
+    int failed = cmocka_run_group_tests(coverage, NULL, NULL);
     wanted = argc > 1 ? argv[1] : "";
-    int failed = run_promises(&conform_memory);
+    for (size_t i = 0; fixtures[i] != NULL; i++) {
+        failed += run_promises(fixtures[i]);
+    }
     failed += run_list("own functions", conform_memory_alone, conform_memory_alone_count,
                        &conform_memory);
-#ifdef DROVER_STORE_SQLITE
-    failed += run_promises(&conform_sqlite_plain);
-    failed += run_promises(&conform_sqlite_sharded);
-#endif
-#if defined DROVER_STORE_MARIADB && defined DROVER_STORE_POSTGRES
-    failed += run_promises(&conform_mariadb);
-    failed += run_promises(&conform_postgres);
-#endif
-#ifdef DROVER_STORE_MONGODB
-    failed += run_on_mongodb(&conform_mongodb_plain);
-    failed += run_on_mongodb(&conform_mongodb_sharded);
-    conform_hash_by(NULL);
-#endif
 #ifdef DROVER_FAULTS
     struct conform_fixture wrapped = conform_memory;
     wrapped.name = "fault over memory";

@@ -7,12 +7,16 @@
 `server.url` is a front on loopback. It adds what the daemon lacks: filters, "insert_only", and an API key. The same
 cases run on both, which checks the stand-in. On either, `server.before(method, path, body)` is called for each request
 through the front. It may change the server, and may return LOSE_REPLY, or an HTTP status to answer with instead."""
+import ctypes
 import http.client
 import http.server
 import json
 import os
 import re
+import signal
 import subprocess
+import sys
+import tempfile
 import threading
 
 import qdrant_server
@@ -203,3 +207,17 @@ class Qdrant:
         if body.get("with_payload") is False:
             page = [{name: value for name, value in point.items() if name != "payload"} for point in page]
         return {"points": page[:limit], "next_page_offset": page[limit]["id"] if len(page) > limit else None}
+
+
+def main():
+    """For C tests: prints its process id and URL, and serves until SIGTERM or the end of its parent."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    ctypes.CDLL(None).prctl(qdrant_server.PR_SET_PDEATHSIG, signal.SIGTERM)
+    with tempfile.TemporaryDirectory(prefix="drover-qdrant-") as folder, Qdrant(sys.argv[1], folder) as server:
+        print(os.getpid(), server.url, flush=True)
+        while True:
+            signal.pause()
+
+
+if __name__ == "__main__":
+    main()

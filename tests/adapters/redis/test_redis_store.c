@@ -45,18 +45,6 @@ static void open_refuses_a_broken_url_and_hides_the_password(void **state)
     dr_store_close(store);
 }
 
-static void filters_are_unsupported_and_the_epoch_is_one(void **state)
-{
-    (void)state;
-    struct dr_survey *survey = NULL;
-    uint64_t epoch = 0;
-    open_on(start_server(NULL));
-    assert_int_equal(dr_store_survey(store, "db0", NULL, &survey, &err), DR_UNSUPPORTED);
-    must(dr_store_epoch(store, "db0.stats", &epoch, &err));
-    assert_int_equal(epoch, 1);
-    close_store();
-}
-
 static void survey_names_servers_sizes_and_those_that_are_down(void **state)
 {
     (void)state;
@@ -708,7 +696,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         T(open_refuses_a_broken_url_and_hides_the_password),
-        T(filters_are_unsupported_and_the_epoch_is_one),
         T(survey_names_servers_sizes_and_those_that_are_down),
         T(survey_reads_the_marked_set_of_all_servers),
         T(a_replica_a_wrong_password_and_a_missing_database_are_refused),

@@ -6,9 +6,13 @@
 
 #include "adapters/manticore/manticore_store.h"
 
+static const struct dr_store_exemption exemptions[] = {
+    {"items", "drover manages its tables, and never reads or deletes their rows"}, {0}};
+
 const struct dr_store_description dr_manticore_description = {
     .name = "manticore",
     .title = "Manticore",
+    .exemptions = exemptions,
     .url = {"manticore", ":9306", .allows_user_alone = true},
     .nouns = {"table", "TABLE", "rows"},
     .url_marks = parameters_txt,

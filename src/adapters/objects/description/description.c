@@ -14,6 +14,10 @@ static const struct dr_store_exemption exemptions[] = {
     {"nodes collections chunks epochs brakes", "a bucket shows no layout or load"},
     {"commands drops", "a purge only deletes objects"},
     {"totals", "a total would need a listing of the whole bucket"},
+    {"delete-counts", "the server does not say what a delete has removed"},
+    {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
+    {"checked-cursors", "a cursor is a name, and a shortened name is another name"},
+    {"exact-bytes", "a listing gives the size of the contents, but not of the headers"},
     {0}};
 
 const struct dr_store_description dr_s3_description = {

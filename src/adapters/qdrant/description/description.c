@@ -15,6 +15,10 @@ static const struct dr_store_exemption exemptions[] = {
     {"filters indexes", "the server evaluates a filter in its own language"},
     {"nodes chunks epochs", "the server routes every call"},
     {"commands drops", "a purge only deletes points"},
+    {"delete-counts", "the server does not say what a delete has removed"},
+    {"memory-errors", "a reply that does not fit into memory counts as a lost reply"},
+    {"checked-cursors", "a cursor is an id, and a shortened id is another id"},
+    {"selective-probes", "a lookup by id takes no filter"},
     {0}};
 
 static json_t *join_filters(const json_t *a, const json_t *b, bool is_negated, dr_wall_ms now)

@@ -13,6 +13,10 @@ extern const struct rows_decoder rows_redis_decoder;
 static const struct dr_store_exemption exemptions[] = {
     {"filters indexes", "keys have no fields"},
     {"collections drops chunks epochs", "a database is one keyspace; moved slots are followed"},
+    {"nodes", "any name means the URL's only server, whose address may change"},
+    {"exact-cursors", "SCAN resumes only at the start of a page"},
+    {"exact-bytes", "the size of a small value is known only after reading it"},
+    {"selective-probes", "only the script that deletes checks the conditions again"},
     {0}};
 
 const struct dr_store_description dr_redis_description = {
