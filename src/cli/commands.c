@@ -591,8 +591,7 @@ static const struct dr_command other_commands[] = {
     {"legal-hold add", "NAME", 1, 1, "keep chosen items from every deletion",
      "Checks the selection, and says how many items it holds. Once it has returned, no operation "
      "deletes or masks them, their parents stay, and archives that may contain them do not expire.",
-     dr_cli_legal_add_options, .action = dr_cli_legal_add,
-     .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
+     .action = dr_cli_legal_add, .reach = {DR_WAY_SENT, DR_ROLE_HOLDS, .is_heavy = true}},
     {"legal-hold list", "", 0, 0, "list the legal holds",
      "ITEMS is the count at the time when the hold was added.", dr_cli_legal_list_options,
      .action = dr_cli_legal_list, .reach = {DR_WAY_SENT, DR_ROLE_READ}},
@@ -665,8 +664,9 @@ void dr_commands_register(void)
     dr_command_add(dr_cli_subject_find_command);
     dr_command_add(dr_cli_subject_export_command);
     dr_command_add(dr_cli_tokenserver_command);
-    dr_cli_legal_complete_help();
     for (size_t i = 0; i < sizeof other_commands / sizeof other_commands[0]; i++) {
-        dr_command_add(other_commands[i]);
+        struct dr_command one = other_commands[i];
+        one.options = one.action == dr_cli_legal_add ? dr_cli_legal_add_options() : one.options;
+        dr_command_add(one);
     }
 }

@@ -119,10 +119,7 @@ enum dr_code dr_cli_call_about(struct dr_cli *c, json_t *body, const char *stage
     DR_AUTO(json)
     json_t *about = json_pack("{s:O, s:I}", "arguments", json_object_get(body, "arguments"), stage,
                               (json_int_t)op_id);
-    if (about == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_cli_call(c, about, &output, exit_out, err);
+    return about == NULL ? dr_fail_text(err) : dr_cli_call(c, about, &output, exit_out, err);
 }
 
 /* --- following -------------------------------------------------------------------------------- */

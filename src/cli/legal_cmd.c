@@ -13,7 +13,7 @@
 #include "store/description.h"
 
 /* A help text that begins with a colon gets the stores that take the option in front of it. */
-struct dr_option dr_cli_legal_add_options[] = {
+static struct dr_option add_options[] = {
     {"url", "URL", "the database or bucket, or its name in the configuration", DR_OPT_TEXT,
      .key = "store", .is_required = true, .is_url = true},
     {"reason", "TEXT", "why the items must be kept, for the record", DR_OPT_TEXT, .key = "reason",
@@ -46,9 +46,9 @@ const struct dr_option dr_cli_legal_release_options[] = {
     {0},
 };
 
-void dr_cli_legal_complete_help(void)
+const struct dr_option *dr_cli_legal_add_options(void)
 {
-    for (struct dr_option *o = dr_cli_legal_add_options; o->name != NULL; o++) {
+    for (struct dr_option *o = add_options; o->name != NULL; o++) {
         struct dr_str text = {0}; /* kept until the process ends */
         const char *last = NULL;
         for (const struct dr_store_description *const *s = dr_store_descriptions();
@@ -63,11 +63,7 @@ void dr_cli_legal_complete_help(void)
             o->help = text.data;
         }
     }
-}
-
-static uint64_t items_of(const json_t *record)
-{
-    return dr_json_get_count(record, "items");
+    return add_options;
 }
 
 static enum dr_code check_address(struct dr_cli *c, const char *url, struct dr_err *err)
@@ -96,8 +92,8 @@ static void print_added(struct dr_cli *c, const json_t *record)
     struct dr_str out = {0};
     put_warnings(record);
     dr_str_addf(&out, "legal hold %s is in force: ", dr_json_get_text(record, "name"));
-    dr_print_count(&out, items_of(record));
-    dr_str_add(&out, items_of(record) == 1 ? " item in " : " items in ");
+    dr_print_count(&out, dr_json_get_count(record, "items"));
+    dr_str_add(&out, dr_json_get_count(record, "items") == 1 ? " item in " : " items in ");
     dr_print_cell(&out, dr_json_get_text(record, "selection_text"), 0, false);
     dr_str_addc(&out, '\n');
     dr_cli_put_text(&out);
@@ -155,7 +151,7 @@ static bool fill_row(void *list, uint64_t row, struct dr_str *cell)
     const bool is_active = dr_json_get_flag(record, "active");
     dr_str_add(&cell[NAME], dr_json_get_text(record, "name"));
     dr_str_add(&cell[STATE], is_active ? "active" : "released");
-    dr_print_count(&cell[ITEMS], items_of(record));
+    dr_print_count(&cell[ITEMS], dr_json_get_count(record, "items"));
     dr_str_add(&cell[STORE], dr_json_get_text(record, "store"));
     dr_str_add(&cell[SELECTION], dr_json_get_text(record, "selection_text"));
     add_event(record, "added", "added_by", "added_at", "reason", &cell[NOTES]);

@@ -4,8 +4,7 @@
 
 #include "cli/cli_private.h"
 
-void dr_cli_legal_complete_help(void); /* call it before the options are read */
-extern struct dr_option dr_cli_legal_add_options[];
+const struct dr_option *dr_cli_legal_add_options(void); /* call it before any thread starts */
 extern const struct dr_option dr_cli_legal_list_options[];
 extern const struct dr_option dr_cli_legal_release_options[];
 

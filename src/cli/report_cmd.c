@@ -72,10 +72,7 @@ enum dr_code dr_cli_report_nothing_due(struct dr_cli *c, const json_t *summary, 
         return DR_OK;
     }
     DR_AUTO(json) json_t *report = dr_report_nothing_due(summary, took_ms);
-    if (report == NULL) {
-        return dr_fail_text(err);
-    }
-    return put_report(c, path, report, err);
+    return report == NULL ? dr_fail_text(err) : put_report(c, path, report, err);
 }
 
 static enum dr_code write_report(struct dr_cli *c, int64_t op_id, struct dr_err *err)

@@ -97,10 +97,7 @@ static enum dr_code call_with_job(struct dr_cli *c, json_t *job, const char *nam
     DR_TRY(dr_cli_call_body(c, &body, err));
     dr_json_put(&body, "job", json_incref(job));
     dr_json_put(&body, "job_name", dr_show_text_json(name));
-    if (body == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_cli_call(c, body, output_out, exit_out, err);
+    return body == NULL ? dr_fail_text(err) : dr_cli_call(c, body, output_out, exit_out, err);
 }
 
 enum dr_code dr_cli_plan_there(struct dr_cli *c, json_t *job, const char *name, int *exit_out,

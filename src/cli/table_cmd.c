@@ -180,10 +180,8 @@ static enum dr_code route_there(struct dr_cli *c, const json_t *ids, json_t **ou
     dr_str_add(&path, "/tables/");
     dr_str_add_percent(&path, c->word[0]);
     dr_str_add(&path, "/route");
-    if (body == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
+    return body == NULL ? dr_fail_text(err)
+                        : dr_cli_remote(c, "POST", dr_str_text(&path), body, out, err);
 }
 
 static const char *holder_text(const json_t *holder)

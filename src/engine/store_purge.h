@@ -9,7 +9,9 @@
 #pragma once
 
 #include "engine/option.h"
-#include "engine/plan/builder.h"
+#include "store/store.h"
+
+struct dr_plan_part;
 
 struct dr_store_purge {
     struct dr_kind kind;          /* without name, say, form, policy.engines and plan */

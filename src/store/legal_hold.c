@@ -2,6 +2,7 @@
 /* What legal holds mean for every store: names, patterns, and commands that must not run. */
 #include "store/legal_hold.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -15,16 +16,14 @@ enum { BLOCK_BYTES = 4096 };
 
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list)
 {
-    json_t *before = s->holds.list;
     list = json_array_size(list) > 0 ? list : NULL;
-    if (before == list || json_equal(before, list)) {
+    if (s->holds.stored == list || json_equal(s->holds.stored, list)) {
         return;
     }
-    s->holds.list = json_incref(list);
+    dr_legal_holds_read(&s->holds, list);
     if (s->ops->legal != NULL) {
         s->ops->legal->use(s->impl, &s->holds);
     }
-    json_decref(before);
 }
 
 struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s)
@@ -39,16 +38,17 @@ bool dr_store_restore_needs_holds(const struct dr_store *s)
 
 enum dr_code dr_store_guard_legal(const struct dr_store *s, struct dr_err *err)
 {
-    return s->holds.list == NULL || s->ops->legal != NULL
+    return s->holds.first == NULL || s->ops->legal != NULL
                ? DR_OK
                : dr_fail(err, DR_REFUSED,
                          "legal hold %s may concern %s, and this kind of store cannot leave held "
                          "items out",
-                         dr_json_get_text(json_array_get(s->holds.list, 0), "name"), s->shown_url);
+                         s->holds.first->name, s->shown_url);
 }
 
-enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
-                                    struct dr_legal_count *out, struct dr_err *err)
+enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
+                                    const struct dr_set *archived, struct dr_legal_count *out,
+                                    struct dr_err *err)
 {
     const char *key;
     json_t *value;
@@ -57,19 +57,22 @@ enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
         return dr_fail(err, DR_UNSUPPORTED, "%s: this kind of store has no legal holds",
                        s->shown_url);
     }
-    json_object_foreach(selection, key, value)
+    json_object_foreach(stored, key, value)
     {
-        if (strcmp(key, "archived") != 0 && !dr_is_listed(key, store->holds->keys)) {
+        if (!dr_is_listed(key, store->holds->keys)) {
             return dr_fail(err, DR_INPUT, "\"%s\" does not apply to %s; a hold there takes: %s",
                            key, s->shown_url, store->holds->keys);
         }
     }
-    DR_TRY(s->ops->legal->examine(s->impl, selection, out, err));
-    /* Later counts can be compared with this one. Holds of version 0.3 lack the key. */
-    return dr_json_set(selection, "is_exact", json_true(), err);
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(BLOCK_BYTES);
+    struct dr_legal_hold hold = {.arena = arena, .archived = archived, .is_exact = true};
+    dr_legal_hold_read(&hold, stored);
+    DR_TRY(s->ops->legal->examine(s->impl, &hold, out, err));
+    return json_object_update_new(stored, dr_legal_hold_json(&hold)) == 0 ? DR_OK
+                                                                          : dr_fail_text(err);
 }
 
-enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
+enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold *hold,
                                   struct dr_legal_count *out, struct dr_err *err)
 {
     const struct dr_legal_ops *ops = s->ops->legal;
@@ -78,10 +81,10 @@ enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
                        : dr_fail(err, DR_UNSUPPORTED, "%s cannot count a legal hold", s->shown_url);
 }
 
-enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err)
+enum dr_code dr_legal_count_missing(const struct dr_legal_hold *hold, struct dr_err *err)
 {
     dr_err_clear(err);
-    return dr_json_get_flag(hold, "certain")
+    return hold->is_certain
                ? DR_OK
                : dr_fail(err, DR_NOT_FOUND, "this store does not have what the hold names");
 }
@@ -91,7 +94,7 @@ enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *rang
 {
     *out = 0;
     s->holds.is_inverted = true;
-    enum dr_code rc = s->holds.list == NULL ? DR_OK : dr_store_count(s, range, out, err);
+    enum dr_code rc = s->holds.first == NULL ? DR_OK : dr_store_count(s, range, out, err);
     s->holds.is_inverted = false;
     return rc;
 }
@@ -104,10 +107,9 @@ static bool may_be_same(const char *a, const char *b)
     return a == NULL || b == NULL || strcasecmp(a, b) == 0;
 }
 
-bool dr_legal_names(const json_t *hold, const char *database, const char *table)
+bool dr_legal_names(const struct dr_legal_hold *hold, const char *database, const char *table)
 {
-    return may_be_same(dr_json_get_text(hold, "database"), database) &&
-           may_be_same(dr_json_get_text(hold, "table"), table);
+    return may_be_same(hold->database, database) && may_be_same(hold->table, table);
 }
 
 /* Whether `c` is in the class that begins after the [ at *at. Moves *at past the class. */
@@ -161,40 +163,27 @@ static bool fits_pattern(const char *pattern, const char *key, size_t len)
     return pattern[strspn(pattern, "*")] == '\0';
 }
 
-/* "keys" is sorted by bytes. */
-static bool is_listed(const json_t *keys, const char *key, size_t len)
+static int compare_key(const void *wanted, const void *listed)
 {
-    for (size_t low = 0, high = json_array_size(keys); low < high;) {
-        const size_t middle = low + (high - low) / 2;
-        const json_t *one = json_array_get(keys, middle);
-        const size_t own = json_string_length(one);
-        const int order = memcmp(json_string_value(one), key, own < len ? own : len);
-        if (order == 0 && own == len) {
-            return true;
-        }
-        if (order < 0 || (order == 0 && own < len)) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return false;
+    const struct dr_value *key = wanted;
+    const char *text = *(const char *const *)listed;
+    const size_t len = strlen(text);
+    const int order = memcmp(key->data, text, key->len < len ? key->len : len);
+    return order != 0 ? order : (key->len > len) - (key->len < len);
 }
 
-static bool selects_key(const json_t *hold, const char *key, size_t len)
+bool dr_legal_selects_key(const struct dr_legal_hold *hold, const char *key, size_t len)
 {
-    const json_t *patterns = json_object_get(hold, "match");
-    const json_t *prefixes = json_object_get(hold, "prefixes");
-    const json_t *keys = json_object_get(hold, "keys");
-    bool is_selected =
-        (patterns == NULL && prefixes == NULL && keys == NULL) || is_listed(keys, key, len);
-    for (size_t i = 0; !is_selected && i < json_array_size(patterns); i++) {
-        is_selected = fits_pattern(json_string_value(json_array_get(patterns, i)), key, len);
+    const struct dr_value wanted = {.data = key, .len = len};
+    bool is_selected = hold->keys.count == 0 ? hold->match.count + hold->prefixes.count == 0
+                                             : bsearch(&wanted, hold->keys.text, hold->keys.count,
+                                                       sizeof(char *), compare_key) != NULL;
+    for (size_t i = 0; !is_selected && i < hold->match.count; i++) {
+        is_selected = fits_pattern(hold->match.text[i], key, len);
     }
-    for (size_t i = 0; !is_selected && i < json_array_size(prefixes); i++) {
-        const json_t *prefix = json_array_get(prefixes, i);
-        is_selected = json_string_length(prefix) <= len &&
-                      memcmp(json_string_value(prefix), key, json_string_length(prefix)) == 0;
+    for (size_t i = 0; !is_selected && i < hold->prefixes.count; i++) {
+        const char *prefix = hold->prefixes.text[i];
+        is_selected = strlen(prefix) <= len && memcmp(prefix, key, strlen(prefix)) == 0;
     }
     return is_selected;
 }
@@ -202,9 +191,9 @@ static bool selects_key(const json_t *hold, const char *key, size_t len)
 bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
                       size_t len)
 {
-    for (size_t i = 0; holds != NULL && i < json_array_size(holds->list); i++) {
-        const json_t *hold = json_array_get(holds->list, i);
-        if (dr_legal_names(hold, database, NULL) && selects_key(hold, key, len)) {
+    for (const struct dr_legal_hold *hold = holds != NULL ? holds->first : NULL; hold != NULL;
+         hold = hold->next) {
+        if (dr_legal_names(hold, database, NULL) && dr_legal_selects_key(hold, key, len)) {
             return true;
         }
     }
@@ -218,11 +207,11 @@ enum dr_code dr_store_guard_legal_table(struct dr_store *s, const char *database
 {
     const char *name = NULL;
     DR_TRY(dr_store_guard_legal(s, err));
-    for (size_t i = 0; name == NULL && i < json_array_size(s->holds.list); i++) {
-        const json_t *hold = json_array_get(s->holds.list, i);
-        name = dr_legal_names(hold, database, table) ? dr_json_get_text(hold, "name") : NULL;
+    for (const struct dr_legal_hold *hold = s->holds.first; name == NULL && hold != NULL;
+         hold = hold->next) {
+        name = dr_legal_names(hold, database, table) ? hold->name : NULL;
     }
-    if (name == NULL && s->holds.list != NULL && table != NULL && s->ops->legal->find != NULL) {
+    if (name == NULL && s->holds.first != NULL && table != NULL && s->ops->legal->find != NULL) {
         DR_TRY(s->ops->legal->find(s->impl, database, table, &name, err));
     }
     if (name == NULL) {
@@ -289,7 +278,7 @@ enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const char *text,
 {
     struct dr_store_command *c = NULL;
     DR_TRY(dr_store_guard_legal(s, err));
-    if (s->holds.list == NULL) {
+    if (s->holds.first == NULL) {
         return DR_OK;
     }
     DR_AUTO(arena) struct dr_arena *a = dr_arena_create(BLOCK_BYTES);

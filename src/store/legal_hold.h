@@ -1,24 +1,47 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Legal holds in a store. The engine gives a handle the holds on its database (engine/legal). From
  * then on its surveys, counts, scans and erases leave out what is held. A store whose adapter has
- * no `legal` functions refuses them instead. One thread per handle.
- *
- * A hold is a JSON object with "name", "certain" (false if the store only may be the hold's), and
- * its selection:
- *
- *     "database", "table"          a schema and a table or collection; without "table", all of them
- *     "where", "with_children"     SQL
- *     "filter"                     MongoDB, Qdrant
- *     "match", "keys", "prefixes"  lists, for stores whose items are known by name */
+ * no `legal` functions refuses them instead. One thread per handle. */
 #pragma once
 
 #include "base/json.h"
+#include "base/set.h"
 #include "store/store.h"
 
+struct dr_legal_list {
+    struct dr_arena *arena; /* NULL: the list is absent, which differs from empty */
+    const char **text;
+    size_t count, room;
+};
+
+/* Any text may be NULL. Holds of version 0.3 record only `columns`, `kin` and `oid`. */
+struct dr_legal_hold {
+    struct dr_arena *arena; /* owns the hold and its texts */
+    struct dr_legal_hold *next;
+    const char *name, *added_at;
+    const char *database, *table;               /* without a table, all of the database is held */
+    const char *where, *filter;                 /* a condition in SQL, or as JSON text */
+    struct dr_legal_list match, keys, prefixes; /* for items known by name; `keys` is sorted */
+    const char *oid; /* the store's id of the table, which survives a rename */
+    struct dr_legal_list kin, archive_names; /* their archives are kept like those of `table` */
+    const struct dr_set *archived; /* for `examine`: the tables of this store's archives */
+    bool is_certain;               /* otherwise the store only may be the hold's */
+    bool is_exact; /* its first count can be compared with later ones; not so in version 0.3 */
+
+    /* Only SQL stores use the rest, which sql/legal/README.md explains. */
+    bool with_children, has_children, is_sharded, is_partitioned, is_tree;
+    bool is_child, is_later, is_again;
+    const char *own, *held, *moving, *zone, *path, *nulls, *parts, *newest, *sample, *sample_keys;
+    struct dr_legal_list columns, pinned, copies;
+    struct dr_legal_hold *next_child; /* a chain from the hold through its dependent tables */
+    dr_mono_ms later_until;
+};
+
 struct dr_legal_holds {
-    json_t *list;     /* NULL: there are none */
-    bool is_inverted; /* for a count: select only what is held */
-    int64_t version;  /* the engine's, of the list */
+    struct dr_legal_hold *first; /* NULL: there are none */
+    json_t *stored;              /* what they were read from, for another handle */
+    bool is_inverted;            /* for a count: select only what is held */
+    int64_t version;             /* the engine's, of the list */
 };
 
 struct dr_legal_count {
@@ -46,14 +69,12 @@ struct dr_store_holds {
 
 struct dr_legal_ops {
     bool restore_can_replace; /* so a rollback must know the holds too */
-    /* Checks a new hold's selection against the server, completes its names, and counts.
-     * "archived" lists the tables of this store's archives, and is not kept. The archives of the
-     * tables in "kin" and "archive_names" stay like those of "table". */
-    enum dr_code (*examine)(void *impl, json_t *selection, struct dr_legal_count *out,
+    /* Checks a new hold's selection against the server, completes its names, and counts. */
+    enum dr_code (*examine)(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err);
     /* The items that one hold of the list has now, wherever they have moved. Unless out->warnings
      * is NULL, it gets a text for each way in which the store may remove them by itself. */
-    enum dr_code (*count)(void *impl, const json_t *hold, struct dr_legal_count *out,
+    enum dr_code (*count)(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err);
     /* The holds have changed. The pointer is valid as long as the handle. */
     void (*use)(void *impl, struct dr_legal_holds *holds);
@@ -62,7 +83,15 @@ struct dr_legal_ops {
                          struct dr_err *err);
 };
 
-/* Keeps a reference to `list`, which may be NULL or empty. */
+/* Sets the fields that a stored selection has, in hold->arena. */
+void dr_legal_hold_read(struct dr_legal_hold *hold, const json_t *stored);
+json_t *dr_legal_hold_json(const struct dr_legal_hold *hold); /* NULL if a text is not UTF-8 */
+json_t *dr_legal_list_json(struct dr_legal_list list);        /* NULL also if it is absent */
+void dr_legal_list_add(struct dr_legal_list *list, const char *text); /* copies the text */
+/* Replaces the holds with those of `list`, and keeps a reference to it. NULL frees them. */
+void dr_legal_holds_read(struct dr_legal_holds *holds, json_t *list);
+
+/* `list` has stored selections with "name", "added_at" and "certain". It may be NULL or empty. */
 void dr_store_set_legal_holds(struct dr_store *s, json_t *list);
 struct dr_legal_holds *dr_store_legal_holds(struct dr_store *s); /* never NULL */
 bool dr_store_restore_needs_holds(const struct dr_store *s);
@@ -78,23 +107,25 @@ DR_MUST enum dr_code dr_store_guard_legal_commands(struct dr_store *s, const cha
 DR_MUST enum dr_code dr_store_count_held(struct dr_store *s, const struct dr_range *range,
                                          uint64_t *out, struct dr_err *err);
 /* See dr_legal_ops.examine. DR_INPUT for a key that is not for this kind of store. */
-DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *selection,
+DR_MUST enum dr_code dr_store_examine_legal(struct dr_store *s, json_t *stored,
+                                            const struct dr_set *archived,
                                             struct dr_legal_count *out, struct dr_err *err);
 /* See dr_legal_ops.count. DR_UNSUPPORTED if this store cannot count that hold. */
-DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const json_t *hold,
+DR_MUST enum dr_code dr_store_count_legal(struct dr_store *s, const struct dr_legal_hold *hold,
                                           struct dr_legal_count *out, struct dr_err *err);
 
 /* ---- for adapters; pure ---- */
 
 static inline bool dr_legal_has_holds(const struct dr_legal_holds *holds)
 {
-    return holds != NULL && holds->list != NULL;
+    return holds != NULL && holds->first != NULL;
 }
 
 /* For a count whose table is missing: it has no items, if this is certainly the hold's store. */
-DR_MUST enum dr_code dr_legal_count_missing(const json_t *hold, struct dr_err *err);
+DR_MUST enum dr_code dr_legal_count_missing(const struct dr_legal_hold *hold, struct dr_err *err);
 /* Whether the hold's names include the table. A NULL name stands for any. */
-bool dr_legal_names(const json_t *hold, const char *database, const char *table);
+bool dr_legal_names(const struct dr_legal_hold *hold, const char *database, const char *table);
+bool dr_legal_selects_key(const struct dr_legal_hold *hold, const char *key, size_t len);
 /* Whether a hold in `database` selects the item of this name. `holds` may be NULL. */
 bool dr_legal_has_key(const struct dr_legal_holds *holds, const char *database, const void *key,
                       size_t len);

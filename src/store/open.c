@@ -130,7 +130,7 @@ void dr_store_close(struct dr_store *s)
 {
     if (s != NULL) {
         s->ops->close(s->impl);
-        json_decref(s->holds.list);
+        dr_legal_holds_read(&s->holds, NULL);
         dr_free(s->shown_url);
         dr_free(s);
     }

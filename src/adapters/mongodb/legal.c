@@ -8,7 +8,6 @@
 
 #include "adapters/mongodb/select_private.h"
 #include "base/hex.h"
-#include "base/json_build.h"
 #include "base/words.h"
 #include "sql/table/table.h"
 
@@ -163,19 +162,12 @@ static void add_twins(json_t *query)
     }
 }
 
-static enum dr_code query_of(const json_t *hold, bson_t **out, struct dr_err *err)
+static enum dr_code query_of(const struct dr_legal_hold *hold, bson_t **out, struct dr_err *err)
 {
-    const json_t *given = json_object_get(hold, "filter");
-    *out = json_object_size(given) == 0 ? bson_new() : NULL;
-    if (*out != NULL) {
-        return DR_OK;
-    }
-    DR_AUTO(json) json_t *filter = json_deep_copy(given);
+    DR_AUTO(json) json_t *filter = hold->filter == NULL ? NULL : json_loads(hold->filter, 0, NULL);
+    *out = json_object_size(filter) == 0 ? bson_new() : NULL;
     add_twins(filter);
-    if (filter == NULL) {
-        return dr_fail_text(err);
-    }
-    return mongodb_filter_from_json(filter, out, err);
+    return *out != NULL ? DR_OK : mongodb_filter_from_json(filter, out, err);
 }
 
 /* ---- the holds on one collection ---- */
@@ -196,10 +188,9 @@ static void add_query(struct target *t, const bson_t *query)
     (void)bson_append_document(&t->held, key, -1, query);
 }
 
-static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err *err)
+static enum dr_code add_hold(struct target *t, const struct dr_legal_hold *hold, struct dr_err *err)
 {
-    const char *table = dr_json_get_text(hold, "table");
-    const char *uuid = dr_json_get_text(hold, "oid");
+    const char *uuid = hold->oid;
     const bool is_direct = dr_legal_names(hold, t->database, t->name) ||
                            (uuid != NULL && strcmp(uuid, t->entry.uuid) == 0);
     const bool is_file = t->files[0] != '\0' &&
@@ -213,16 +204,14 @@ static enum dr_code add_hold(struct target *t, const json_t *hold, struct dr_err
     if (query != NULL) {
         add_query(t, query);
         bson_destroy(query);
-    } else if (rc == DR_OK && dr_json_get_flag(hold, "certain") &&
-               dr_legal_names(hold, t->database, NULL)) {
-        rc = look_up(t->s, t->database, table, &own, err);
+    } else if (rc == DR_OK && hold->is_certain && dr_legal_names(hold, t->database, NULL)) {
+        rc = look_up(t->s, t->database, hold->table, &own, err);
     }
-    return !own.is_missing
-               ? rc
-               : dr_fail(err, DR_REFUSED,
-                         "legal hold %s is on %s, which no longer exists; if it was "
-                         "renamed, hold it under its new name and release %s",
-                         dr_json_get_text(hold, "name"), table, dr_json_get_text(hold, "name"));
+    return !own.is_missing ? rc
+                           : dr_fail(err, DR_REFUSED,
+                                     "legal hold %s is on %s, which no longer exists; if it was "
+                                     "renamed, hold it under its new name and release %s",
+                                     hold->name, hold->table, hold->name);
 }
 
 /* The caller destroys t->held. */
@@ -240,8 +229,8 @@ static enum dr_code find_holds(struct mongodb_store *s, const char *ns, struct t
         t->files[0] = '\0';
     }
     DR_TRY(look_up(s, t->database, t->name, &t->entry, err));
-    for (size_t i = 0; i < json_array_size(s->holds->list); i++) {
-        DR_TRY(add_hold(t, json_array_get(s->holds->list, i), err));
+    for (const struct dr_legal_hold *hold = s->holds->first; hold != NULL; hold = hold->next) {
+        DR_TRY(add_hold(t, hold, err));
     }
     return DR_OK;
 }
@@ -338,34 +327,33 @@ static bson_t *count_files_command(const char *files, const char *chunks, const 
     /* clang-format on */
 }
 
-static enum dr_code count_collection(struct mongodb_store *s, const json_t *hold, const char *name,
-                                     const struct entry *e, struct dr_legal_count *out,
-                                     struct dr_err *err)
+static enum dr_code count_collection(struct mongodb_store *s, const struct dr_legal_hold *hold,
+                                     const char *name, const struct entry *e,
+                                     struct dr_legal_count *out, struct dr_err *err)
 {
-    const char *database = dr_json_get_text(hold, "database");
     char chunks[MONGODB_NS_BYTES];
     DR_AUTO(bson) bson_t *query = NULL;
-    const bool has_chunks = dr_json_get_text(hold, "table") != NULL &&
+    const bool has_chunks = hold->table != NULL &&
                             mongodb_gridfs_sibling(name, ".files", ".chunks", chunks) &&
                             (!s->is_router || s->wire >= WIRE_OF_SHARDED_LOOKUP);
     DR_TRY(query_of(hold, &query, err));
-    DR_TRY(has_chunks
-               ? add_result(s, database, count_files_command(name, chunks, query), &out->items, err)
-               : count(s, database, name, query, NULL, &out->items, err));
-    return out->warnings == NULL ? DR_OK : warn_of_expiry(s, database, name, e, out->warnings, err);
+    DR_TRY(has_chunks ? add_result(s, hold->database, count_files_command(name, chunks, query),
+                                   &out->items, err)
+                      : count(s, hold->database, name, query, NULL, &out->items, err));
+    return out->warnings == NULL ? DR_OK
+                                 : warn_of_expiry(s, hold->database, name, e, out->warnings, err);
 }
 
 /* After a renaming, a new collection under the old name is held as well. */
-static enum dr_code count_hold(void *impl, const json_t *hold, struct dr_legal_count *out,
-                               struct dr_err *err)
+static enum dr_code count_hold(void *impl, const struct dr_legal_hold *hold,
+                               struct dr_legal_count *out, struct dr_err *err)
 {
     struct mongodb_store *s = impl;
-    const char *table = dr_json_get_text(hold, "table"), *uuid = dr_json_get_text(hold, "oid");
+    const char *table = hold->table, *uuid = hold->oid;
     const bson_t *listed = NULL;
     bool is_found = false;
     enum dr_code rc = DR_OK;
-    mongoc_database_t *d =
-        mongoc_client_get_database(s->client, dr_json_get_text(hold, "database"));
+    mongoc_database_t *d = mongoc_client_get_database(s->client, hold->database);
     mongoc_cursor_t *cursor = mongoc_database_find_collections_with_opts(d, NULL);
     while (rc == DR_OK && mongoc_cursor_next(cursor, &listed)) {
         const struct entry e = entry_of(listed);
@@ -385,13 +373,13 @@ static enum dr_code count_hold(void *impl, const json_t *hold, struct dr_legal_c
 /* ---- a new hold ---- */
 
 /* Gives the filter's values the types that s->coll has, as a purge does. */
-static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struct dr_err *err)
+static enum dr_code fit_filter(struct mongodb_store *s, struct dr_legal_hold *hold,
+                               struct dr_err *err)
 {
-    const json_t *filter = json_object_get(selection, "filter");
+    DR_AUTO(json) json_t *filter = json_loads(hold->filter, 0, NULL);
     struct dr_collection fitted = {.name = s->coll.ns};
-    DR_AUTO(arena) struct dr_arena *a = dr_arena_create(MONGODB_NS_BYTES);
     DR_AUTO(bson) bson_t *unused = NULL;
-    DR_TRY(mongodb_fit_native(s, filter, a, &fitted, &unused, err));
+    DR_TRY(mongodb_fit_native(s, filter, hold->arena, &fitted, &unused, err));
     if (fitted.filter_error != NULL) {
         return dr_fail(err, DR_INPUT, "%s: %s", fitted.name, fitted.filter_error);
     }
@@ -404,36 +392,35 @@ static enum dr_code fit_filter(struct mongodb_store *s, json_t *selection, struc
                            (int)strcspn(*word + 1, "\""), *word + 1);
         }
     }
-    return dr_json_set(selection, "filter", json_loads(fitted.filter_text, 0, NULL), err);
+    hold->filter = fitted.filter_text;
+    return DR_OK;
 }
 
 /* An archive of a collection that is gone may be from before this one was renamed. */
-static enum dr_code find_kin(struct mongodb_store *s, json_t *selection, struct dr_err *err)
+static enum dr_code find_kin(struct mongodb_store *s, struct dr_legal_hold *hold,
+                             struct dr_err *err)
 {
-    const json_t *archived = json_object_get(selection, "archived");
-    json_t *kin = json_array();
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(archived); i++) {
-        const char *ns = json_string_value(json_array_get(archived, i));
-        const char *dot = ns == NULL ? NULL : strchr(ns, '.');
+    hold->kin.arena = hold->arena;
+    for (size_t i = 0; i < hold->archived->count; i++) {
+        const char *ns = dr_set_key(hold->archived, i, NULL);
+        const char *dot = strchr(ns, '.');
         char database[MONGODB_NS_BYTES];
         struct entry e = {0};
         if (dot != NULL) {
             (void)snprintf(database, sizeof database, "%.*s", (int)(dot - ns), ns);
-            rc = look_up(s, database, dot + 1, &e, err);
+            DR_TRY(look_up(s, database, dot + 1, &e, err));
         }
         if (e.is_missing) {
-            dr_json_push(&kin, json_string(ns));
+            dr_legal_list_add(&hold->kin, ns);
         }
     }
-    return json_object_set_new(selection, "kin", kin) == 0 ? rc : dr_fail_text(err);
+    return DR_OK;
 }
 
-static enum dr_code examine_collection(struct mongodb_store *s, json_t *selection,
+static enum dr_code examine_collection(struct mongodb_store *s, struct dr_legal_hold *hold,
                                        struct dr_legal_count *out, struct dr_err *err)
 {
-    const char *database = dr_json_get_text(selection, "database");
-    const char *name = dr_json_get_text(selection, "table");
+    const char *name = hold->table;
     char ns[2 * MONGODB_NS_BYTES], files[MONGODB_NS_BYTES];
     DR_AUTO(bson) bson_t *query = NULL;
     struct entry e;
@@ -441,44 +428,40 @@ static enum dr_code examine_collection(struct mongodb_store *s, json_t *selectio
         return dr_fail(err, DR_INPUT, "hold the files in %s, and their chunks stay with them",
                        files);
     }
-    (void)snprintf(ns, sizeof ns, "%s.%s", database, name);
+    (void)snprintf(ns, sizeof ns, "%s.%s", hold->database, name);
     DR_TRY(mongodb_coll_use(s, ns, err));
-    DR_TRY(look_up(s, database, name, &e, err));
+    DR_TRY(look_up(s, hold->database, name, &e, err));
     if (e.is_view || !s->coll.is_there) {
         return e.is_view
                    ? dr_fail(err, DR_INPUT, "%s is a view; hold the collection that it reads", ns)
                    : dr_fail(err, DR_NOT_FOUND, "%s: no such collection", ns);
     }
-    if (e.uuid[0] != '\0') {
-        DR_TRY(dr_json_set(selection, "oid", json_string(e.uuid), err));
-    }
-    DR_TRY(json_object_get(selection, "filter") != NULL ? fit_filter(s, selection, err) : DR_OK);
-    DR_TRY(query_of(selection, &query, err));
+    hold->oid = e.uuid[0] != '\0' ? dr_arena_strdup(hold->arena, e.uuid) : NULL;
+    DR_TRY(hold->filter != NULL ? fit_filter(s, hold, err) : DR_OK);
+    DR_TRY(query_of(hold, &query, err));
     DR_TRY(check_collation(s, &e, query, DR_INPUT, err));
-    DR_TRY(find_kin(s, selection, err));
-    return count_collection(s, selection, name, &e, out, err);
+    DR_TRY(find_kin(s, hold, err));
+    return count_collection(s, hold, name, &e, out, err);
 }
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     struct mongodb_store *s = impl;
     const char *of_url = mongoc_uri_get_database(mongoc_client_get_uri(s->client));
     /* "admin" is in a URL for the login. */
-    if (json_object_get(selection, "database") == NULL &&
-        (of_url == NULL || strcmp(of_url, "admin") == 0 ||
-         json_object_set_new(selection, "database", json_string(of_url)) != 0)) {
+    if (hold->database == NULL && (of_url == NULL || strcmp(of_url, "admin") == 0)) {
         return dr_fail(err, DR_INPUT, "name the database with --database");
     }
-    if (json_object_get(selection, "table") != NULL) {
-        return examine_collection(s, selection, out, err);
+    hold->database = hold->database != NULL ? hold->database : dr_arena_strdup(hold->arena, of_url);
+    if (hold->table != NULL) {
+        return examine_collection(s, hold, out, err);
     }
-    if (json_object_get(selection, "filter") != NULL) {
+    if (hold->filter != NULL) {
         return dr_fail(err, DR_INPUT, "name the collection with --table");
     }
-    const enum dr_code rc = count_hold(s, selection, out, err);
-    return rc == DR_NOT_FOUND ? dr_fail(err, rc, "mongodb: there is no database %s",
-                                        dr_json_get_text(selection, "database"))
+    const enum dr_code rc = count_hold(s, hold, out, err);
+    return rc == DR_NOT_FOUND ? dr_fail(err, rc, "mongodb: there is no database %s", hold->database)
                               : rc;
 }
 

@@ -81,9 +81,9 @@ enum dr_code objects_survey(void *impl, const char *spec, struct dr_survey *surv
                             struct dr_err *err);
 enum dr_code objects_count(void *impl, const struct dr_range *range, uint64_t *count_out,
                            struct dr_err *err);
-enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_count *out,
-                                struct dr_err *err);
-enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
+enum dr_code objects_count_hold(void *impl, const struct dr_legal_hold *hold,
+                                struct dr_legal_count *out, struct dr_err *err);
+enum dr_code objects_examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                              struct dr_err *err);
 enum dr_code objects_scan(void *impl, const struct dr_range *range, const struct dr_budget *budget,
                           const struct dr_cursor *from, struct dr_batch *batch, struct dr_err *err);

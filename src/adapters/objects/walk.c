@@ -227,14 +227,14 @@ static void warn_of_rules(const struct objects_store *s, json_t *warnings)
     }
 }
 
-enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_count *out,
-                                struct dr_err *err)
+enum dr_code objects_count_hold(void *impl, const struct dr_legal_hold *hold,
+                                struct dr_legal_count *out, struct dr_err *err)
 {
     struct objects_store *s = impl;
     struct dr_legal_holds *holds = s->holds;
-    char *spec = dr_json_text(hold);
+    DR_AUTO(json) json_t *stored = dr_legal_hold_json(hold);
+    DR_AUTO(free) char *spec = stored == NULL ? NULL : dr_json_text(stored);
     enum dr_code rc = spec == NULL ? dr_fail_text(err) : objects_begin(s, spec, err);
-    dr_free(spec);
     s->holds = NULL;
     for (struct listing first = {.store = s}; rc == DR_OK && first.entry < s->selection.count;
          first.entry += DR_OBJECTS_SLICE) {
@@ -251,16 +251,14 @@ enum dr_code objects_count_hold(void *impl, const json_t *hold, struct dr_legal_
 }
 
 /* A hold's prefixes become folders, as a job's do. */
-enum dr_code objects_examine(void *impl, json_t *selection, struct dr_legal_count *out,
+enum dr_code objects_examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                              struct dr_err *err)
 {
-    json_t *prefixes = json_object_get(selection, "prefixes");
-    DR_TRY(objects_count_hold(impl, selection, out, err));
-    for (size_t i = 0; i < json_array_size(prefixes); i++) {
-        const char *text = json_string_value(json_array_get(prefixes, i));
-        if (text[strlen(text) - 1] != '/' &&
-            json_array_set_new(prefixes, i, json_sprintf("%s/", text)) != 0) {
-            return dr_fail_text(err);
+    DR_TRY(objects_count_hold(impl, hold, out, err));
+    for (size_t i = 0; i < hold->prefixes.count; i++) {
+        const char *text = hold->prefixes.text[i];
+        if (text[strlen(text) - 1] != '/') {
+            hold->prefixes.text[i] = dr_arena_printf(hold->arena, "%s/", text);
         }
     }
     return DR_OK;

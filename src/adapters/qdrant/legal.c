@@ -8,41 +8,34 @@
 #include "adapters/qdrant/filter.h"
 #include "adapters/qdrant/qdrant_private.h"
 
-static enum dr_code concerns(struct qdrant_store *s, const json_t *hold, const char *collection,
-                             bool *out, struct dr_err *err)
+static enum dr_code concerns(struct qdrant_store *s, const struct dr_legal_hold *hold,
+                             const char *collection, bool *out, struct dr_err *err)
 {
-    const char *table = dr_json_get_text(hold, "table");
-    const char *then = json_string_value(json_array_get(json_object_get(hold, "kin"), 0));
+    const char *then = hold->kin.count > 0 ? hold->kin.text[0] : NULL;
     DR_AUTO(free) char *today = NULL;
-    *out = table == NULL || then == NULL || strcmp(table, collection) == 0 ||
+    *out = hold->table == NULL || then == NULL || strcmp(hold->table, collection) == 0 ||
            strcmp(then, collection) == 0;
-    enum dr_code rc = *out ? DR_OK : dr_qdrant_resolve(s->client, table, &today, err);
+    enum dr_code rc = *out ? DR_OK : dr_qdrant_resolve(s->client, hold->table, &today, err);
     *out = *out || (today != NULL && strcmp(today, collection) == 0);
     return rc == DR_NOT_FOUND ? DR_OK : rc;
 }
 
-/* A hold without a filter takes whatever the job's own selects. */
-static void add_held(const json_t *hold, struct dr_json_span filter, struct dr_str *list)
+static struct dr_json_span filter_of(const struct dr_legal_hold *hold)
 {
-    const json_t *own = json_object_get(hold, "filter");
-    DR_AUTO(free) char *text = own == NULL ? NULL : dr_json_text_in_order(own);
-    dr_str_add(list, list->len > 0 ? "," : "");
-    if (text == NULL) {
-        dr_str_addn(list, filter.at, filter.len);
-    } else {
-        dr_str_add(list, text);
-    }
+    return (struct dr_json_span){hold->filter, hold->filter == NULL ? 0 : strlen(hold->filter)};
 }
 
 enum dr_code qdrant_narrow(struct qdrant_store *s, const char *collection, bool is_inverted,
                            struct dr_json_span *filter, struct dr_str *buffer, struct dr_err *err)
 {
     DR_AUTO(str) struct dr_str held = {0};
-    for (size_t i = 0; s->holds != NULL && i < json_array_size(s->holds->list); i++) {
+    for (const struct dr_legal_hold *hold = s->holds != NULL ? s->holds->first : NULL; hold != NULL;
+         hold = hold->next) {
         bool is_concerned = false;
-        DR_TRY(concerns(s, json_array_get(s->holds->list, i), collection, &is_concerned, err));
-        if (is_concerned) {
-            add_held(json_array_get(s->holds->list, i), *filter, &held);
+        DR_TRY(concerns(s, hold, collection, &is_concerned, err));
+        if (is_concerned) { /* without a filter, it holds whatever the job selects */
+            const struct dr_json_span own = hold->filter != NULL ? filter_of(hold) : *filter;
+            dr_str_addf(&held, "%s%.*s", held.len > 0 ? "," : "", (int)own.len, own.at);
         }
     }
     if (held.len > 0) {
@@ -63,33 +56,20 @@ enum dr_code qdrant_count_held(struct qdrant_store *s, const char *collection,
     return buffer.len > 0 ? dr_qdrant_count(s->client, collection, filter, key, out, err) : DR_OK;
 }
 
-static enum dr_code count_in(const struct qdrant_store *s, const json_t *hold,
-                             const char *collection, uint64_t *out, struct dr_err *err)
-{
-    const json_t *filter = json_object_get(hold, "filter");
-    DR_AUTO(free) char *text = filter == NULL ? NULL : dr_json_text_in_order(filter);
-    if (filter != NULL && text == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_qdrant_count(s->client, collection,
-                           (struct dr_json_span){text, text == NULL ? 0 : strlen(text)},
-                           (struct dr_json_span){0}, out, err);
-}
-
 /* The old collection's name may have become an alias too. */
-static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    const char *name[] = {dr_json_get_text(hold, "table"),
-                          json_string_value(json_array_get(json_object_get(hold, "kin"), 0))};
+    const char *name[] = {hold->table, hold->kin.count > 0 ? hold->kin.text[0] : NULL};
     char *collection[] = {NULL, NULL};
     enum dr_code rc = DR_OK;
     for (size_t i = 0; rc == DR_OK && i < 2 && name[i] != NULL; i++) {
         uint64_t points = 0;
         rc = dr_qdrant_resolve(s->client, name[i], &collection[i], err);
         if (rc == DR_OK && (i == 0 || strcmp(collection[0], collection[1]) != 0)) {
-            rc = count_in(s, hold, collection[i], &points, err);
+            rc = dr_qdrant_count(s->client, collection[i], filter_of(hold),
+                                 (struct dr_json_span){0}, &points, err);
             rc = rc == DR_NOT_FOUND ? dr_legal_count_missing(hold, err) : rc;
         }
         out->items += points;
@@ -99,20 +79,22 @@ static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count 
     return rc;
 }
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     const struct qdrant_store *s = impl;
-    const json_t *filter = json_object_get(selection, "filter");
-    const char *name = dr_json_get_text(selection, "table");
+    DR_AUTO(json) json_t *filter = hold->filter == NULL ? NULL : json_loads(hold->filter, 0, NULL);
+    const char *name = hold->table;
     DR_AUTO(free) char *resolved = NULL;
     if (name == NULL) {
         return dr_fail(err, DR_INPUT, "name the collection with --table");
     }
     DR_TRY(filter == NULL ? DR_OK : dr_qdrant_filter_check(filter, "filter", NULL, err));
     DR_TRY(dr_qdrant_resolve(s->client, name, &resolved, err));
-    DR_TRY(count_in(s, selection, resolved, &out->items, err));
-    return dr_json_set(selection, "kin", json_pack("[s]", resolved), err);
+    hold->kin.arena = hold->arena;
+    dr_legal_list_add(&hold->kin, resolved);
+    return dr_qdrant_count(s->client, resolved, filter_of(hold), (struct dr_json_span){0},
+                           &out->items, err);
 }
 
 static enum dr_code find(void *impl, const char *database, const char *collection,
@@ -120,12 +102,11 @@ static enum dr_code find(void *impl, const char *database, const char *collectio
 {
     struct qdrant_store *s = impl;
     enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && *name_out == NULL && i < json_array_size(s->holds->list);
-         i++) {
-        const json_t *hold = json_array_get(s->holds->list, i);
+    for (const struct dr_legal_hold *hold = s->holds->first;
+         rc == DR_OK && *name_out == NULL && hold != NULL; hold = hold->next) {
         bool is_concerned = false;
         rc = concerns(s, hold, collection, &is_concerned, err);
-        *name_out = is_concerned ? dr_json_get_text(hold, "name") : NULL;
+        *name_out = is_concerned ? hold->name : NULL;
     }
     return rc;
 }

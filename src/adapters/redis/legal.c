@@ -3,11 +3,9 @@
  * db0, db1 and so on. Runs on the handle's thread. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "adapters/redis/redis_private.h"
-#include "base/array.h"
 #include "base/hash.h"
 
 enum { NAME_BYTES = 24, PAGE_KEYS = 1000, NO_SUCH_KEY = -2 };
@@ -28,10 +26,9 @@ bool redis_legal_admits(const struct redis_store *s, const struct dr_item *item)
 /* SCAN can show a key twice, so the keys are collected as hashes. */
 struct census {
     struct redis_store *s;
-    struct dr_legal_holds hold;
+    const struct dr_legal_hold *hold;
     json_t *warnings; /* NULL: not wanted, or there is one */
-    uint64_t *hash;
-    size_t count, room;
+    struct dr_set hashes;
 };
 
 static void warn(struct census *c, const char *text)
@@ -62,11 +59,9 @@ static enum dr_code take_keys(struct census *c, const struct redis_node *n,
         }
         if (ttl != NULL && !is_known && !is_scanned) {
             rc = redis_fail_reply(call[i].to, ttl, "PTTL", err);
-        } else {
-            DR_ARRAY_GROW(c->hash, c->count, c->room);
-            if (!is_known || ttl->integer != NO_SUCH_KEY) {
-                c->hash[c->count++] = dr_fnv1a(DR_FNV_START, key[i].key, key[i].key_len);
-            }
+        } else if (!is_known || ttl->integer != NO_SUCH_KEY) {
+            const uint64_t hash = dr_fnv1a(DR_FNV_START, key[i].key, key[i].key_len);
+            rc = dr_set_try_add(&c->hashes, &hash, sizeof hash, err);
         }
     }
     redis_calls_free(call, call == NULL ? 0 : count);
@@ -74,15 +69,14 @@ static enum dr_code take_keys(struct census *c, const struct redis_node *n,
     return rc;
 }
 
-static enum dr_code take_listed(struct census *c, const struct redis_node *n, const json_t *keys,
-                                struct dr_err *err)
+static enum dr_code take_listed(struct census *c, const struct redis_node *n, struct dr_err *err)
 {
     struct dr_item key[PAGE_KEYS];
-    for (size_t i = 0; i < json_array_size(keys); i++) {
-        const json_t *name = json_array_get(keys, i);
-        key[i % PAGE_KEYS] = (struct dr_item){.key = json_string_value(name),
-                                              .key_len = (uint32_t)json_string_length(name)};
-        if ((i + 1) % PAGE_KEYS == 0 || i + 1 == json_array_size(keys)) {
+    const struct dr_legal_list keys = c->hold->keys;
+    for (size_t i = 0; i < keys.count; i++) {
+        key[i % PAGE_KEYS] =
+            (struct dr_item){.key = keys.text[i], .key_len = (uint32_t)strlen(keys.text[i])};
+        if ((i + 1) % PAGE_KEYS == 0 || i + 1 == keys.count) {
             DR_TRY(take_keys(c, n, key, i % PAGE_KEYS + 1, false, err));
         }
     }
@@ -97,7 +91,7 @@ static enum dr_code take_page(struct census *c, const struct redis_node *n, cons
     for (size_t i = 0; i < page->elements; i++) {
         const redisReply *name = page->element[i];
         key[count] = (struct dr_item){.key = name->str, .key_len = (uint32_t)name->len};
-        count += dr_legal_has_key(&c->hold, NULL, name->str, name->len);
+        count += dr_legal_selects_key(c->hold, name->str, name->len);
     }
     return take_keys(c, n, key, count, true, err);
 }
@@ -135,55 +129,41 @@ static enum dr_code check_eviction(struct census *c, struct redis_node *n, struc
     return rc;
 }
 
-static int order_hashes(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(uint64_t));
-}
-
-static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
     struct redis_store *s = impl;
     char name[NAME_BYTES];
     uint16_t primary[REDIS_NODES_MAX];
-    const json_t *patterns = json_object_get(hold, "match"), *keys = json_object_get(hold, "keys");
-    const char *pattern = json_array_size(patterns) == 1 && keys == NULL
-                              ? json_string_value(json_array_get(patterns, 0))
-                              : "*";
+    const bool has_keys = hold->keys.count > 0;
+    const char *pattern = hold->match.count == 1 && !has_keys ? hold->match.text[0] : "*";
     if (!dr_legal_names(hold, database_of(s, name), NULL)) {
         return dr_fail(err, DR_NOT_FOUND, "the hold is on another database than %s", name);
     }
-    struct census c = {.s = s, .hold.list = json_pack("[O]", hold), .warnings = out->warnings};
+    struct census c = {.s = s, .hold = hold, .warnings = out->warnings};
     s->is_table_fresh = false;
-    enum dr_code rc = c.hold.list == NULL ? dr_fail_text(err) : redis_learn(s, err);
+    enum dr_code rc = redis_learn(s, err);
     const uint32_t nodes = rc == DR_OK ? redis_primaries(s, primary) : 0;
     for (uint32_t i = 0; rc == DR_OK && i < nodes; i++) {
         struct redis_node *n = s->node[primary[i]];
         if ((rc = redis_node_connect(s, n, err)) == DR_OK &&
             (rc = check_eviction(&c, n, err)) == DR_OK) {
-            rc = patterns != NULL || keys == NULL
-                     ? scan_node(&c, n, pattern, err)
-                     : take_listed(&c, n, i == 0 || !s->is_cluster ? keys : NULL, err);
+            rc = hold->match.count > 0 || !has_keys ? scan_node(&c, n, pattern, err)
+                 : i == 0 || !s->is_cluster         ? take_listed(&c, n, err)
+                                                    : DR_OK;
         }
     }
-    if (c.count > 0) {
-        qsort(c.hash, c.count, sizeof *c.hash, order_hashes);
-    }
-    for (size_t i = 0; i < c.count; i++) {
-        out->items += i == 0 || c.hash[i] != c.hash[i - 1];
-    }
-    dr_free(c.hash);
-    json_decref(c.hold.list);
+    out->items += c.hashes.count;
+    dr_set_fini(&c.hashes);
     return rc;
 }
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     char name[NAME_BYTES];
-    return json_object_set_new(selection, "database", json_string(database_of(impl, name))) != 0
-               ? dr_fail_text(err)
-               : count(impl, selection, out, err);
+    hold->database = dr_arena_strdup(hold->arena, database_of(impl, name));
+    return count(impl, hold, out, err);
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)

@@ -4,10 +4,11 @@
 #include "sql/legal/legal.h"
 #include "adapters/sharded/sharded_private.h"
 
-static enum dr_code count_each_shard(struct sharded_store *s, const json_t *hold, json_t *added,
-                                     struct dr_legal_count *out, struct dr_err *err)
+static enum dr_code count_each_shard(struct sharded_store *s, const struct dr_legal_hold *hold,
+                                     struct dr_legal_hold *added, struct dr_legal_count *out,
+                                     struct dr_err *err)
 {
-    DR_TRY(sharded_begin(s, dr_json_get_text(hold, "table"), err));
+    DR_TRY(sharded_begin(s, hold->table, err));
     for (uint32_t i = 0; i < sharded_count(s); i++) {
         struct sharded_copy copy;
         DR_TRY(sharded_open(s, i, 0, NULL, &copy, err));
@@ -20,34 +21,32 @@ static enum dr_code count_each_shard(struct sharded_store *s, const json_t *hold
 }
 
 /* `added` is the hold once more if it is new, and otherwise NULL. */
-static enum dr_code count_shards(struct sharded_store *s, const json_t *hold, json_t *added,
-                                 struct dr_legal_count *out, struct dr_err *err)
+static enum dr_code count_shards(struct sharded_store *s, const struct dr_legal_hold *hold,
+                                 struct dr_legal_hold *added, struct dr_legal_count *out,
+                                 struct dr_err *err)
 {
     enum dr_code rc = count_each_shard(s, hold, added, out, err);
     return sharded_end(s, rc == DR_OK ? sharded_check_map(s, err) : rc, err);
 }
 
 /* Every SQL hold may concern a sharded table, but only these can be counted here. */
-static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
-    return dr_json_get_flag(hold, "sharded")
-               ? count_shards(impl, hold, NULL, out, err)
-               : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
+    return hold->is_sharded ? count_shards(impl, hold, NULL, out, err)
+                            : dr_fail(err, DR_NOT_FOUND, "the hold is not on a sharded table");
 }
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     struct sharded_store *s = impl;
-    if (dr_json_get_text(selection, "table") == NULL) {
+    if (hold->table == NULL) {
         return dr_fail(err, DR_INPUT, "name the table with --table");
     }
-    DR_TRY(count_shards(s, selection, selection, out, err));
-    if (json_object_update_new(selection,
-                               json_pack("{s:s, s:b}", "table", s->table, "sharded", true)) != 0) {
-        return dr_fail_text(err);
-    }
+    DR_TRY(count_shards(s, hold, hold, out, err));
+    hold->table = dr_arena_strdup(hold->arena, s->table);
+    hold->is_sharded = true;
     return DR_OK;
 }
 

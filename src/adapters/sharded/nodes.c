@@ -171,7 +171,7 @@ enum dr_code sharded_open(struct sharded_store *s, uint32_t shard, uint32_t copy
     }
     DR_TRY(find_node(s, url, &out->node, err));
     if (s->holds != NULL) {
-        dr_store_set_legal_holds(out->node->store, s->holds->list);
+        dr_store_set_legal_holds(out->node->store, s->holds->stored);
         dr_store_legal_holds(out->node->store)->is_inverted = s->holds->is_inverted;
     }
     out->schema = dr_sqldb_info(out->node->db)->schema;

@@ -5,25 +5,23 @@
 
 #include "adapters/sql_server/sql_private.h"
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
-    const struct sql_store *s = impl;
-    return dr_sql_legal_examine(s->db, selection, out, err);
+    return dr_sql_legal_examine(((struct sql_store *)impl)->db, hold, out, err);
 }
 
-static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
-    const struct sql_store *s = impl;
-    return dr_sql_legal_recount(s->db, hold, out, err);
+    return dr_sql_legal_recount(((struct sql_store *)impl)->db, hold, out, err);
 }
 
 static void use(void *impl, struct dr_legal_holds *holds)
 {
     struct sql_store *s = impl;
     s->holds = holds;
-    dr_sqldb_set_watch(s->db, NULL, NULL);
+    dr_sqldb_set_watch(s->db, NULL);
     sql_store_forget_lists(s);
     sql_store_forget_tables(s);
 }
@@ -45,7 +43,7 @@ enum dr_code sql_store_guard_legal(struct sql_store *s, const struct sql_store_w
     if (dr_sqldb_in_transaction(s->db)) {
         return DR_OK;
     }
-    dr_sqldb_set_watch(s->db, NULL, NULL);
+    dr_sqldb_set_watch(s->db, NULL);
     return dr_sql_legal_watch(s->db, &w->table->legal, w->table->described,
                               is_mask || w->spec.keeps_rows ? DR_SQL_ON_UPDATE : DR_SQL_ON_DELETE,
                               err);

@@ -417,7 +417,7 @@ enum dr_code sqlite_erase(void *impl, const struct dr_range *r, const struct dr_
                                    .changed = "store.sqlite.erase.deleted",
                                    .committed = "store.sqlite.erase.committed"};
     const enum dr_code rc = dr_sql_transact(&t, err);
-    dr_sqldb_set_watch(c.node->db, NULL, NULL);
+    dr_sqldb_set_watch(c.node->db, NULL);
     if (rc != DR_OK) {
         *tally =
             (struct dr_tally){.is_undone = t.is_undone && dr_range_hooks(r).before_commit == NULL};

@@ -11,15 +11,15 @@ static enum dr_code open_main(struct sqlite_store *s, struct sqlite_node **out, 
     return sqlite_node_find(s, "main", out, err);
 }
 
-static enum dr_code examine(void *impl, json_t *selection, struct dr_legal_count *out,
+static enum dr_code examine(void *impl, struct dr_legal_hold *hold, struct dr_legal_count *out,
                             struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
     DR_TRY(open_main(impl, &n, err));
-    return n != NULL ? dr_sql_legal_examine(n->db, selection, out, err) : DR_OK;
+    return n != NULL ? dr_sql_legal_examine(n->db, hold, out, err) : DR_OK;
 }
 
-static enum dr_code count(void *impl, const json_t *hold, struct dr_legal_count *out,
+static enum dr_code count(void *impl, const struct dr_legal_hold *hold, struct dr_legal_count *out,
                           struct dr_err *err)
 {
     struct sqlite_node *n = NULL;
@@ -31,6 +31,9 @@ static void use(void *impl, struct dr_legal_holds *holds)
 {
     const struct sqlite_store *s = impl;
     struct sqlite_node *n = s->is_plain ? s->node[0] : NULL;
+    if (n != NULL && n->db != NULL) {
+        dr_sqldb_set_watch(n->db, NULL); /* it points to the old holds */
+    }
     for (uint32_t i = 0; n != NULL && i < SQLITE_TABLES_MAX; i++) {
         sqlite_table_destroy(n->table[i]);
         n->table[i] = NULL;

@@ -33,8 +33,8 @@ struct shelf {
     bool is_own_folder;       /* so all are its own, also those of an earlier queue.db */
     const char *confirmed;    /* NULL, or a hold that must be active and have a copy in the end */
     bool is_listed;
-    json_t *sizes; /* of the copies, by name */
-    json_t *rows;  /* of the state, by id */
+    struct dr_set sizes; /* of the copies, by name */
+    json_t *rows;        /* of the state, by id */
 };
 
 static struct dr_repository bucket_repository(const char *url)
@@ -50,9 +50,9 @@ static enum dr_code take_entry(void *arg, const struct dr_repository_entry *entr
     struct shelf *s = arg;
     const char *name = entry->name + strlen(FOLDER);
     if (strlen(name) > ID_AT && dr_starts_with(name, s->installation)) {
-        dr_json_put(&s->sizes, name, json_integer((json_int_t)entry->bytes));
+        *dr_set_put(&s->sizes, name, strlen(name)) = entry->bytes;
     }
-    return s->sizes == NULL ? dr_fail_text(err) : DR_OK;
+    return DR_OK;
 }
 
 static void take_row(void *arg, const struct dr_legal_row *row)
@@ -73,7 +73,7 @@ static enum dr_code put_back(struct dr_queue *q, const struct shelf *s, const ch
     char shown[DR_REPOSITORY_PATH_BYTES];
     const struct dr_repository *r = &s->repository;
     struct dr_legal_row row = {0};
-    size_t bytes = (size_t)dr_json_get_integer(s->sizes, name);
+    size_t bytes = (size_t)dr_set_get(&s->sizes, name, strlen(name));
     DR_AUTO(free) char *text = bytes > COPY_BYTES_MAX ? NULL : dr_try_malloc(bytes + 1);
     (void)snprintf(path, sizeof path, FOLDER "%s", name);
     DR_TRY(text == NULL ? dr_fail_nomem(err)
@@ -102,7 +102,7 @@ static bool is_lost(const struct dr_queue *q, const struct shelf *s, const char 
     (void)snprintf(release, sizeof release, "%.*s.released", (int)(dot - name), name);
     return strcmp(name, release) == 0
                ? s->is_own_folder || strncmp(name, dr_queue_installation(q), ID_AT - 1) == 0
-               : json_object_get(s->sizes, release) == NULL &&
+               : !dr_set_has_text(&s->sizes, release) &&
                      json_object_get(s->rows, release + ID_AT) == NULL;
 }
 
@@ -110,17 +110,14 @@ static bool is_lost(const struct dr_queue *q, const struct shelf *s, const char 
 static enum dr_code read_shelf(struct dr_queue *q, struct shelf *s, struct dr_err *err)
 {
     static const char *const endings[] = {".released", ".added"};
-    const char *name;
-    json_t *size;
-    s->sizes = json_object();
     s->rows = json_object();
     const enum dr_code rc = s->repository.ops->list(&s->repository, FOLDER, take_entry, s, err);
     s->is_listed = rc == DR_OK;
     DR_TRY(rc);
     DR_TRY(dr_queue_legal_holds(q, true, take_row, &s->rows, err));
     for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
-        json_object_foreach(s->sizes, name, size)
-        {
+        for (size_t k = 0; k < s->sizes.count; k++) {
+            const char *name = dr_set_key(&s->sizes, k, NULL);
             if (is_lost(q, s, name, endings[i])) {
                 DR_TRY(put_back(q, s, name, err));
             }
@@ -139,7 +136,7 @@ static enum dr_code fill_shelf(const struct dr_queue *q, const struct shelf *s, 
     json_object_foreach(s->rows, id, row)
     {
         (void)snprintf(path, sizeof path, FOLDER "%s.%s", dr_queue_installation(q), id);
-        if (json_object_get(s->sizes, path + strlen(FOLDER)) == NULL) {
+        if (!dr_set_has_text(&s->sizes, path + strlen(FOLDER))) {
             DR_AUTO(free) char *text = dr_json_text_in_order(row);
             const enum dr_code rc =
                 text == NULL ? dr_fail_text(err)
@@ -165,7 +162,7 @@ static enum dr_code use_shelf(struct dr_queue *q, struct shelf *s, bool is_home,
     if (rc == DR_OK && is_home) {
         rc = fill_shelf(q, s, err);
     }
-    json_decref(s->sizes);
+    dr_set_fini(&s->sizes);
     json_decref(s->rows);
     return rc;
 }
@@ -272,10 +269,10 @@ enum dr_code dr_legal_hold_adopt(struct dr_queue *q, const char *place, const ch
 bool dr_legal_hold_has_copies(const char *place)
 {
     char path[DR_REPOSITORY_PATH_BYTES];
-    struct shelf s = {repository_at(place, path), "", .sizes = json_object()};
+    struct shelf s = {repository_at(place, path), .installation = ""};
     const bool has = s.repository.ops->list(&s.repository, FOLDER, take_entry, &s, NULL) == DR_OK &&
-                     json_object_size(s.sizes) > 0;
-    json_decref(s.sizes);
+                     s.sizes.count > 0;
+    dr_set_fini(&s.sizes);
     return has;
 }
 

@@ -31,21 +31,18 @@ static enum dr_code list_active(struct dr_queue *q, json_t **out, struct dr_err 
     return *out == NULL ? dr_fail_text(err) : DR_OK;
 }
 
-static const json_t *find_hold(struct dr_store *store, const json_t *active)
+static const struct dr_legal_hold *find_hold(struct dr_store *store, const json_t *active)
 {
-    const json_t *list = dr_store_legal_holds(store)->list;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (json_equal(json_object_get(json_array_get(list, i), "name"),
-                       json_object_get(active, "name"))) {
-            return json_array_get(list, i);
-        }
+    const struct dr_legal_hold *hold = dr_store_legal_holds(store)->first;
+    while (hold != NULL && !dr_json_has_text(active, "name", hold->name)) {
+        hold = hold->next;
     }
-    return NULL;
+    return hold;
 }
 
 /* A count can miss an item that is moving between nodes, so a second one confirms a loss. */
-static enum dr_code count_hold(struct dr_store *store, const json_t *hold, uint64_t expected,
-                               struct dr_legal_count *out, struct dr_err *err)
+static enum dr_code count_hold(struct dr_store *store, const struct dr_legal_hold *hold,
+                               uint64_t expected, struct dr_legal_count *out, struct dr_err *err)
 {
     DR_TRY(dr_store_count_legal(store, hold, out, err));
     return out->items < expected ? dr_store_count_legal(store, hold, out, err) : DR_OK;
@@ -114,7 +111,8 @@ static enum dr_code judge(const struct check *c, uint64_t before, uint64_t items
                                  line, c->lease->op_id, c->lease->op_id);
 }
 
-static enum dr_code check_hold(struct check *c, const json_t *hold, struct dr_err *err)
+static enum dr_code check_hold(struct check *c, const struct dr_legal_hold *hold,
+                               struct dr_err *err)
 {
     const bool is_before = c->event == DR_HOLD_BEFORE;
     DR_TRY(dr_queue_hold_record(c->queue, c->lease->op_id, c->mark, &c->record, err));
@@ -139,7 +137,7 @@ static enum dr_code check_holds(struct check *c, struct dr_err *err)
     DR_TRY(list_active(c->queue, &active, err));
     for (size_t i = 0; i < json_array_size(active); i++) {
         const json_t *one = json_array_get(active, i);
-        const json_t *hold = find_hold(c->store, one);
+        const struct dr_legal_hold *hold = find_hold(c->store, one);
         c->name = dr_json_get_text(one, "name");
         c->mark = dr_json_get_text(one, "mark");
         DR_TRY(hold == NULL ? DR_OK : check_hold(c, hold, err));
@@ -220,9 +218,9 @@ static void recount(struct dr_queue *q, struct connection *c, const json_t *acti
         return;
     }
     enum dr_code rc = connect_to(q, dr_json_get_text(active, "store"), c, &why);
-    const json_t *hold = rc == DR_OK ? find_hold(c->store, active) : NULL;
+    const struct dr_legal_hold *hold = rc == DR_OK ? find_hold(c->store, active) : NULL;
     /* Version 0.3 counted in other ways, so the first recount sets the size of its holds. */
-    const bool is_comparable = dr_json_get_flag(hold, "is_exact");
+    const bool is_comparable = hold != NULL && hold->is_exact;
     uint64_t most = (uint64_t)(dr_json_get_integer(*state, "most") == 0 && is_comparable
                                    ? dr_json_get_integer(active, "items")
                                    : dr_json_get_integer(*state, "most"));

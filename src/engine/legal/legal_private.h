@@ -13,12 +13,17 @@ enum legal_match legal_match_store(const struct dr_legal_row *hold, const char *
                                    const char *identity);
 /* Whether holds on `hold_url` can concern any operation on `url`. Pure. */
 bool legal_is_same_kind(const char *hold_url, const char *url);
-/* Appends the tables that the archives of stores like this one have rows of. */
-DR_MUST enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *out,
+/* Adds the tables that the archives of stores like this one have rows of. */
+DR_MUST enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_set *out,
                                          struct dr_err *err);
-/* The active holds that may concern a store, in the form of store/legal_hold.h, with "added_at". */
+/* The active holds that may concern a store. */
 DR_MUST enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
-                                    json_t **out, struct dr_err *err);
+                                    struct dr_legal_holds *out, struct dr_err *err);
+
+static inline void dr_auto_holds(struct dr_legal_holds *holds)
+{
+    dr_legal_holds_read(holds, NULL);
+}
 
 /* Compares the state with the copies of its holds, unless this process has done so for the state as
  * it is. `confirmed` may name a hold: then it also fails unless that is active and has its copies.

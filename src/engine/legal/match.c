@@ -85,8 +85,8 @@ static void take_match(void *arg, const struct dr_legal_row *row)
     dr_json_push(&s->found, hold);
 }
 
-enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity, json_t **out,
-                            struct dr_err *err)
+enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *identity,
+                            struct dr_legal_holds *out, struct dr_err *err)
 {
     struct search s = {url, identity, json_array()};
     enum dr_code rc = dr_queue_legal_holds(q, false, take_match, &s, err);
@@ -95,9 +95,9 @@ enum dr_code legal_holds_on(struct dr_queue *q, const char *url, const char *ide
     }
     if (rc != DR_OK) {
         dr_wrap(err, "the legal holds cannot be read, so nothing is deleted");
-        json_decref(s.found);
     }
-    *out = rc == DR_OK ? s.found : NULL;
+    dr_legal_holds_read(out, rc == DR_OK ? s.found : NULL);
+    json_decref(s.found);
     return rc;
 }
 
@@ -127,7 +127,7 @@ enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_
 {
     struct dr_legal_holds *holds = dr_store_legal_holds(store);
     struct dr_store_identity identity;
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(holds) struct dr_legal_holds list = {0};
     int64_t version = 0;
     DR_TRY(dr_legal_hold_version(q, &version, err));
     if (version == holds->version) {
@@ -137,7 +137,7 @@ enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_
         DR_TRY(dr_store_identify(store, NULL, &identity, err));
         DR_TRY(legal_holds_on(q, url, identity.database, &list, err));
     }
-    dr_store_set_legal_holds(store, list);
+    dr_store_set_legal_holds(store, list.stored);
     holds->version = version;
     return DR_OK;
 }
@@ -145,17 +145,14 @@ enum dr_code dr_legal_hold_apply(struct dr_queue *q, const char *url, struct dr_
 enum dr_code dr_legal_hold_guard_table(struct dr_queue *q, const char *url, const char *table,
                                        struct dr_err *err)
 {
-    DR_AUTO(json) json_t *list = NULL;
+    DR_AUTO(holds) struct dr_legal_holds list = {0};
     int64_t version = 0;
     DR_TRY(dr_legal_hold_version(q, &version, err));
-    if (version > 0) {
-        DR_TRY(legal_holds_on(q, url, "", &list, err));
-    }
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *hold = json_array_get(list, i);
+    DR_TRY(version > 0 ? legal_holds_on(q, url, "", &list, err) : DR_OK);
+    for (const struct dr_legal_hold *hold = list.first; hold != NULL; hold = hold->next) {
         if (dr_legal_names(hold, NULL, table)) {
             return dr_fail(err, DR_REFUSED, "%s may have rows under legal hold %s", table,
-                           dr_json_get_text(hold, "name"));
+                           hold->name);
         }
     }
     return DR_OK;

@@ -18,12 +18,12 @@ enum dr_code dr_legal_hold_guard_session(const struct dr_session *s, struct dr_e
     if (s->store == NULL || (s->runner != NULL && s->runner->obeys_legal_holds)) {
         return DR_OK;
     }
-    const json_t *first = json_array_get(dr_store_legal_holds(s->store)->list, 0);
+    const struct dr_legal_hold *first = dr_store_legal_holds(s->store)->first;
     if (s->runner != NULL && first != NULL) {
         return dr_fail(err, DR_REFUSED,
                        "legal hold %s is on this store, and this kind of operation cannot leave "
                        "held items out",
-                       dr_json_get_text(first, "name"));
+                       first->name);
     }
     return dr_store_guard_legal(s->store, err);
 }
@@ -50,18 +50,16 @@ static enum dr_code guard_commands(const struct dr_plan *p, struct dr_store *sto
 
 enum dr_code dr_legal_hold_plan(struct dr_plan *p, struct dr_store *store, struct dr_err *err)
 {
-    const json_t *list = store == NULL ? NULL : dr_store_legal_holds(store)->list;
+    const struct dr_legal_hold *first = store == NULL ? NULL : dr_store_legal_holds(store)->first;
     struct dr_str names = {0};
-    if (list == NULL) {
+    if (first == NULL) {
         return DR_OK;
     }
     p->legal_holds = json_array();
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *hold = json_array_get(list, i);
-        dr_str_addf(&names, "%s%s", i > 0 ? ", " : "", dr_json_get_text(hold, "name"));
+    for (const struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+        dr_str_addf(&names, "%s%s", hold != first ? ", " : "", hold->name);
         dr_json_push(&p->legal_holds,
-                     json_pack("{s:s, s:s}", "name", dr_json_get_text(hold, "name"), "added_at",
-                               dr_json_get_text(hold, "added_at")));
+                     json_pack("{s:s, s:s}", "name", hold->name, "added_at", hold->added_at));
     }
     for (uint32_t i = 0; i < p->part_count; i++) {
         p->held += p->part[i]->surveyed != NULL ? p->part[i]->surveyed->rows_held : 0;
@@ -97,13 +95,13 @@ enum dr_code dr_legal_hold_count_left(struct dr_queue *q, int64_t op_id, uint64_
 
 /* ---- archives ---- */
 
-static bool was_obeyed(const json_t *hold, const json_t *summary)
+static bool was_obeyed(const struct dr_legal_hold *hold, const json_t *summary)
 {
     const json_t *obeyed = json_object_get(summary, "legal_holds");
     for (size_t i = 0; i < json_array_size(obeyed); i++) {
         const json_t *one = json_array_get(obeyed, i);
-        if (json_equal(json_object_get(one, "name"), json_object_get(hold, "name")) &&
-            json_equal(json_object_get(one, "added_at"), json_object_get(hold, "added_at"))) {
+        if (dr_json_has_text(one, "name", hold->name) &&
+            dr_json_has_text(one, "added_at", hold->added_at)) {
             return true;
         }
     }
@@ -119,24 +117,23 @@ static bool is_named(const char *shown, const char *table)
            (own == len || shown[own - len - 1] == '.');
 }
 
-static bool is_among(const char *shown, const json_t *tables)
+static bool is_among(const char *shown, struct dr_legal_list tables)
 {
     bool is_found = false;
-    for (size_t i = 0; !is_found && i < json_array_size(tables); i++) {
-        is_found = is_named(shown, json_string_value(json_array_get(tables, i)));
+    for (size_t i = 0; !is_found && i < tables.count; i++) {
+        is_found = is_named(shown, tables.text[i]);
     }
     return is_found;
 }
 
 /* Whether one of the entries may name the hold's table under `key`. */
-static bool has_table(const json_t *entries, const char *key, const json_t *hold)
+static bool has_table(const json_t *entries, const char *key, const struct dr_legal_hold *hold)
 {
     bool is_found = false;
     for (size_t i = 0; !is_found && i < json_array_size(entries); i++) {
         const char *shown = dr_json_get_text(json_array_get(entries, i), key);
-        is_found = shown == NULL || is_named(shown, dr_json_get_text(hold, "table")) ||
-                   is_among(shown, json_object_get(hold, "kin")) ||
-                   is_among(shown, json_object_get(hold, "archive_names"));
+        is_found = shown == NULL || is_named(shown, hold->table) || is_among(shown, hold->kin) ||
+                   is_among(shown, hold->archive_names);
     }
     return is_found;
 }
@@ -153,15 +150,15 @@ static bool has_database(const json_t *parts, const char *database)
 }
 
 /* A summary that cannot be read, or names no table, proves nothing. */
-static bool may_contain(const json_t *summary, const json_t *hold)
+static bool may_contain(const json_t *summary, const struct dr_legal_hold *hold)
 {
     const json_t *parts = json_object_get(summary, "parts");
     const json_t *tree = json_object_get(json_object_get(summary, "layout"), "tree");
     if (was_obeyed(hold, summary)) {
         return false;
     }
-    if (dr_json_get_text(hold, "table") == NULL) {
-        return has_database(parts, dr_json_get_text(hold, "database"));
+    if (hold->table == NULL) {
+        return has_database(parts, hold->database);
     }
     return json_array_size(parts) + json_array_size(tree) == 0 ||
            has_table(parts, "collection", hold) || has_table(tree, "table", hold);
@@ -170,16 +167,13 @@ static bool may_contain(const json_t *summary, const json_t *hold)
 struct archives {
     struct dr_queue *queue;
     const char *url;
-    json_t *tables; /* as keys */
+    struct dr_set *tables;
 };
 
-static void note_tables(const json_t *entries, const char *key, json_t **tables)
+static void note_tables(const json_t *entries, const char *key, struct dr_set *tables)
 {
     for (size_t i = 0; i < json_array_size(entries); i++) {
-        const char *shown = dr_json_get_text(json_array_get(entries, i), key);
-        if (shown != NULL) {
-            dr_json_put(tables, shown, json_true());
-        }
+        (void)dr_set_add_text(tables, dr_json_get_text(json_array_get(entries, i), key));
     }
 }
 
@@ -192,31 +186,22 @@ static enum dr_code note_archive(void *arg, const struct dr_op *op, struct dr_er
         dr_job_read_summary(a->queue, op->id, &summary, NULL) != DR_OK) {
         return DR_OK;
     }
-    note_tables(json_object_get(summary, "parts"), "collection", &a->tables);
-    note_tables(json_object_get(json_object_get(summary, "layout"), "tree"), "table", &a->tables);
-    return a->tables == NULL ? dr_fail_text(err) : DR_OK;
+    note_tables(json_object_get(summary, "parts"), "collection", a->tables);
+    note_tables(json_object_get(json_object_get(summary, "layout"), "tree"), "table", a->tables);
+    return DR_OK;
 }
 
-enum dr_code legal_list_archived(struct dr_queue *q, const char *url, json_t *out,
+enum dr_code legal_list_archived(struct dr_queue *q, const char *url, struct dr_set *out,
                                  struct dr_err *err)
 {
-    struct archives a = {q, url, json_object()};
-    enum dr_code rc = dr_each_op(q, note_archive, &a, err);
-    const char *table;
-    json_t *unused;
-    json_object_foreach(a.tables, table, unused)
-    {
-        rc = json_array_append_new(out, json_string(table)) == 0 ? rc : dr_fail_text(err);
-    }
-    json_decref(a.tables);
-    return rc;
+    return dr_each_op(q, note_archive, &(struct archives){q, url, out}, err);
 }
 
 enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op *op,
                                          struct dr_err *err)
 {
     struct dr_undo_facts facts = {0};
-    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(holds) struct dr_legal_holds holds = {0};
     DR_AUTO(json) json_t *summary = NULL;
     int64_t version = 0;
     if (op->is_archive_expired || op->is_irreversible || op->source_op != 0) {
@@ -229,17 +214,16 @@ enum dr_code dr_legal_hold_guard_archive(struct dr_queue *q, const struct dr_op 
     DR_TRY(dr_queue_undo_facts(q, op->id, &facts, err));
     json_decref(facts.fit);
     DR_TRY(legal_holds_on(q, op->store_url, facts.store.database, &holds, err));
-    if (json_array_size(holds) > 0 && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
+    if (holds.first != NULL && dr_job_read_summary(q, op->id, &summary, NULL) != DR_OK) {
         summary = NULL;
     }
-    for (size_t i = 0; i < json_array_size(holds); i++) {
-        const json_t *hold = json_array_get(holds, i);
+    for (const struct dr_legal_hold *hold = holds.first; hold != NULL; hold = hold->next) {
         if (may_contain(summary, hold)) {
             return dr_fail(
                 err, DR_REFUSED,
                 "the archive of operation %lld may contain items under legal hold %s, and "
                 "stays until that is released",
-                (long long)op->id, dr_json_get_text(hold, "name"));
+                (long long)op->id, hold->name);
         }
     }
     return DR_OK;

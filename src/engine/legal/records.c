@@ -252,15 +252,11 @@ static enum dr_code read_request(struct addition *a, struct dr_err *err)
 static enum dr_code examine_store(struct dr_queue *q, struct dr_store *store, struct addition *a,
                                   struct dr_err *err)
 {
-    DR_AUTO(json) json_t *archived = json_array();
+    DR_AUTO(set) struct dr_set archived = {0};
     if (json_object_get(a->selection, "table") != NULL) {
-        DR_TRY(legal_list_archived(q, a->url, archived, err));
+        DR_TRY(legal_list_archived(q, a->url, &archived, err));
     }
-    if (json_array_size(archived) > 0) {
-        DR_TRY(dr_json_set(a->selection, "archived", json_incref(archived), err));
-    }
-    DR_TRY(dr_store_examine_legal(store, a->selection, &a->count, err));
-    (void)json_object_del(a->selection, "archived");
+    DR_TRY(dr_store_examine_legal(store, a->selection, &archived, &a->count, err));
     return dr_store_identify(store, NULL, &a->identity, err);
 }
 
@@ -279,16 +275,16 @@ static enum dr_code examine(struct dr_queue *q, struct addition *a, struct dr_er
 /* After DR_EXISTS: DR_OK if the active hold is this very one. */
 static enum dr_code check_repeat(struct dr_queue *q, const struct addition *a, struct dr_err *err)
 {
-    DR_AUTO(json) json_t *holds = NULL;
+    DR_AUTO(holds) struct dr_legal_holds holds = {0};
     DR_AUTO(json) json_t *own = written_part(a->selection);
     bool is_same = false;
     enum dr_code rc = legal_holds_on(q, a->url, a->row.identity, &holds, err);
-    for (size_t i = 0; !is_same && i < json_array_size(holds); i++) {
-        const json_t *hold = json_array_get(holds, i);
-        DR_AUTO(json) json_t *other = written_part(hold);
-        is_same = strcmp(dr_json_get_text(hold, "name"), a->row.name) == 0 &&
-                  json_equal(own, other) &&
-                  (dr_json_get_flag(hold, "certain") || dr_json_get_flag(hold, "sharded"));
+    for (const struct dr_legal_hold *hold = holds.first; !is_same && hold != NULL;
+         hold = hold->next) {
+        DR_AUTO(json) json_t *stored = dr_legal_hold_json(hold);
+        DR_AUTO(json) json_t *other = written_part(stored);
+        is_same = strcmp(hold->name, a->row.name) == 0 && json_equal(own, other) &&
+                  (hold->is_certain || hold->is_sharded);
     }
     return rc != DR_OK || is_same
                ? rc

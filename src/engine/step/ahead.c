@@ -148,7 +148,8 @@ static void open_second_store(struct dr_step_run *run)
         a->store =
             dr_store_open(run->lease->store_url, &a->store, &ignored) == DR_OK ? a->store : NULL;
         if (a->store != NULL) {
-            dr_store_set_legal_holds(a->store, dr_store_legal_holds(run->env->session.store)->list);
+            dr_store_set_legal_holds(a->store,
+                                     dr_store_legal_holds(run->env->session.store)->stored);
         }
     }
 }

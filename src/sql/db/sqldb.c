@@ -38,9 +38,8 @@ struct dr_sqldb {
     struct dr_sqldb_info info;
     enum tx_state tx;
     enum dr_code gone_code;
-    dr_sqldb_watch_fn watch;
-    json_t *watched;           /* its state; NULL: there is none */
-    struct sqldb_spare opened; /* how `impl` was opened */
+    struct dr_sqldb_watcher *watched; /* or NULL */
+    struct sqldb_spare opened;        /* how `impl` was opened */
 };
 
 static const struct dr_sqldb_driver *(*drivers[DR_SQL_DIALECTS])(void);
@@ -356,7 +355,7 @@ void dr_sqldb_close(struct dr_sqldb *db)
     dr_text_wipe(db->url); /* it holds the password */
     dr_free(db->database);
     dr_free(db->schema);
-    json_decref(db->watched);
+    dr_sqldb_set_watch(db, NULL);
     dr_free(db);
 }
 
@@ -548,23 +547,23 @@ void dr_sqldb_set_fence(const struct dr_sqldb_fence *fence)
     thread_guards.fence = fence;
 }
 
-void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state)
+void dr_sqldb_set_watch(struct dr_sqldb *db, struct dr_sqldb_watcher *watcher)
 {
-    if (db != NULL) {
-        json_decref(db->watched);
-        db->watch = watch;
-        db->watched = state;
+    if (db->watched != NULL) {
+        db->watched->destroy(db->watched);
     }
+    db->watched = watcher;
 }
 
-json_t *dr_sqldb_watched(const struct dr_sqldb *db)
+void *dr_sqldb_watched(const struct dr_sqldb *db)
 {
     return db->watched;
 }
 
 enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err)
 {
-    return db == NULL || db->watched == NULL ? DR_OK : db->watch(db, db->watched, is_end, err);
+    return db == NULL || db->watched == NULL ? DR_OK
+                                             : db->watched->check(db, db->watched, is_end, err);
 }
 
 /* MySQL can only limit all idle time, so there the limit lasts for one transaction. */

@@ -34,11 +34,13 @@ struct dr_sqldb_guards {
 struct dr_sqldb_guards dr_sqldb_guards(void);
 void dr_sqldb_set_guards(struct dr_sqldb_guards guards);
 
-/* Called before a transaction begins, and again before it commits. A failure rolls it back. */
-typedef enum dr_code (*dr_sqldb_watch_fn)(struct dr_sqldb *db, json_t *state, bool is_end,
-                                          struct dr_err *err);
-/* For the connection's further transactions. Takes the reference to `state`; NULL ends it. */
-void dr_sqldb_set_watch(struct dr_sqldb *db, dr_sqldb_watch_fn watch, json_t *state);
-json_t *dr_sqldb_watched(const struct dr_sqldb *db); /* that state, or NULL */
+struct dr_sqldb_watcher {
+    /* Called before a transaction begins, and again before it commits. A failure rolls it back. */
+    enum dr_code (*check)(struct dr_sqldb *db, void *self, bool is_end, struct dr_err *err);
+    void (*destroy)(void *self);
+};
+/* For the connection's further transactions. Takes over the watcher; NULL ends it. */
+void dr_sqldb_set_watch(struct dr_sqldb *db, struct dr_sqldb_watcher *watcher);
+void *dr_sqldb_watched(const struct dr_sqldb *db); /* that watcher, or NULL */
 /* Calls the watch, if there is one. For transactions that do not use dr_sqldb_begin. */
 DR_MUST enum dr_code dr_sqldb_watch(struct dr_sqldb *db, bool is_end, struct dr_err *err);

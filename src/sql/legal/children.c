@@ -5,20 +5,27 @@
 
 #include "base/array.h"
 #include "base/clock.h"
+#include "base/words.h"
 #include "sql/legal/legal_private.h"
 
-enum { DEPTH_MAX = 1000, FORMS = 2, FRESH_MS = 2000 };
+enum { DEPTH_MAX = 1000, FRESH_MS = 2000 };
 
-static const char *const forms[FORMS] = {"own", "held"};
+struct node {
+    struct dr_legal_hold found; /* the table's rows to hold */
+    struct dr_legal_hold owned; /* those of them whose own children are held too */
+    bool is_found, is_seen;
+};
 
 struct descent {
     struct dr_sqldb *db;
-    bool is_strict;              /* a child that this login cannot read is a failure */
-    bool is_later;               /* the hold has its children already */
-    json_t *found;               /* the rows to hold, by table */
-    json_t *owned;               /* those of them whose own children are held too */
-    struct dr_sql_table **table; /* of `owned`; children first, unless they form a cycle */
-    size_t count, room, depth;
+    bool is_strict; /* a child that this login cannot read is a failure */
+    bool is_later;  /* the hold has its children already */
+    struct dr_arena *arena;
+    struct dr_set names; /* of the nodes */
+    struct node **node;
+    struct dr_legal_hold **last; /* the end of the chain of found tables */
+    struct dr_sql_table **table; /* that were seen; children first, unless they form a cycle */
+    size_t count, room, node_room, depth;
 };
 
 /* The rows of the child that refer to a row for which `condition` is true or NULL. */
@@ -57,12 +64,14 @@ static void add_referring(const struct dr_sql_table *parent, const struct dr_sql
 
 /* Widens both forms of the conditions in `to`, by those in `from` or by the rows that refer to
  * theirs. `k` is NULL for the former. */
-static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_table *parent,
-                          const struct dr_sql_foreign_key *k, struct dr_err *err)
+static enum dr_code widen(struct dr_legal_hold *to, const struct dr_legal_hold *from,
+                          const struct dr_sql_table *parent, const struct dr_sql_foreign_key *k,
+                          struct dr_err *err)
 {
-    for (size_t i = 0; i < FORMS; i++) {
-        const char *before = dr_json_get_text(to, forms[i]);
-        const char *given = dr_json_get_text(from, forms[i]);
+    const char **const forms[] = {&to->own, &to->held};
+    for (size_t i = 0; i < 2; i++) {
+        const char *before = *forms[i];
+        const char *given = i == 0 ? from->own : from->held;
         DR_AUTO(str) struct dr_str text = {0};
         dr_str_addf(&text, before != NULL ? "(%s) OR " : "%.0s", before != NULL ? before : "");
         if (k == NULL) {
@@ -76,28 +85,39 @@ static enum dr_code widen(json_t *to, const json_t *from, const struct dr_sql_ta
                 "too many foreign keys lead to %s; hold the tables that matter one by one",
                 parent->name);
         }
-        DR_TRY(dr_json_set(to, forms[i], json_string(text.data), err));
+        *forms[i] = dr_arena_strdup(to->arena, text.data);
     }
     return DR_OK;
 }
 
-/* A table's member in one of the descent's lists, which is added if it is missing. NULL if a text
- * is not UTF-8. */
-static json_t *rows_of(json_t *list, const char *schema, const char *name)
+/* Adds the node if it is missing. */
+static struct node *node_of(struct descent *d, const char *schema, const char *name)
 {
     DR_AUTO(free) char *key = dr_asprintf("%s.%s", schema, name);
-    json_t *rows = json_object_get(list, key);
-    if (rows == NULL) {
-        rows = json_pack("{s:s, s:s}", "database", schema, "table", name);
-        rows = json_object_set_new(list, key, rows) == 0 ? rows : NULL;
+    DR_ARRAY_GROW_IN(d->arena, d->node, d->names.count, d->node_room);
+    if (dr_set_add_text(&d->names, key)) {
+        const struct dr_legal_hold rows = {.arena = d->arena,
+                                           .database = dr_arena_strdup(d->arena, schema),
+                                           .table = dr_arena_strdup(d->arena, name)};
+        const struct node added = {.found = rows, .owned = rows};
+        d->node[d->names.count - 1] = dr_arena_memdup(d->arena, &added, sizeof added);
     }
-    return rows;
+    return d->node[dr_set_find(&d->names, key, strlen(key))];
 }
 
-static json_t *children_of(json_t *list, const struct dr_sql_foreign_key *k)
+static struct node *child_of(struct descent *d, const struct dr_sql_foreign_key *k)
 {
-    return k->root_table != NULL ? rows_of(list, k->root_schema, k->root_table)
-                                 : rows_of(list, k->child_schema, k->child_table);
+    return k->root_table != NULL ? node_of(d, k->root_schema, k->root_table)
+                                 : node_of(d, k->child_schema, k->child_table);
+}
+
+static void add_found(struct descent *d, struct node *n)
+{
+    if (!n->is_found) {
+        n->is_found = true;
+        *d->last = &n->found;
+        d->last = &n->found.next_child;
+    }
 }
 
 static bool is_visible(const struct dr_sql_foreign_key *k)
@@ -119,191 +139,170 @@ static bool is_repeated(const struct dr_sql_table *t, const struct dr_sql_foreig
     return false;
 }
 
-/* Once the hold stands, a table that the server cannot describe counts as gone. */
-static enum dr_code read_table(const struct descent *d, const json_t *rows,
-                               struct dr_sql_table **out, struct dr_err *err)
-{
-    const enum dr_code rc =
-        dr_sql_table_read(d->db, dr_json_get_text(rows, "database"),
-                          dr_json_get_text(rows, "table"), DR_SQL_CHILDREN, out, err);
-    return rc == DR_INPUT && d->is_later ? DR_NOT_FOUND : rc;
-}
-
 /* Reads each table once. A reference that is only set to NULL does not make its row a part of the
  * held one, so it is held but its own children are not. */
-static enum dr_code descend(struct descent *d, json_t *rows, struct dr_err *err)
+static enum dr_code descend(struct descent *d, struct node *n, struct dr_err *err)
 {
     struct dr_sql_table *t = NULL;
-    enum dr_code rc = rows == NULL || json_object_set_new(rows, "is_seen", json_true()) != 0
-                          ? dr_fail_text(err)
-                      : ++d->depth > DEPTH_MAX
-                          ? dr_fail(err, DR_INPUT,
-                                    "more than %d levels of tables depend on each other", DEPTH_MAX)
-                          : read_table(d, rows, &t, err);
-    for (uint32_t i = 0; rc == DR_OK && t != NULL && i < t->child_count; i++) {
+    n->is_seen = true;
+    if (++d->depth > DEPTH_MAX) {
+        return dr_fail(err, DR_INPUT, "more than %d levels of tables depend on each other",
+                       DEPTH_MAX);
+    }
+    enum dr_code rc =
+        dr_sql_table_read(d->db, n->owned.database, n->owned.table, DR_SQL_CHILDREN, &t, err);
+    /* Once the hold stands, a table that the server cannot describe counts as gone. */
+    DR_TRY(rc == DR_INPUT && d->is_later ? DR_NOT_FOUND : rc);
+    for (uint32_t i = 0; rc == DR_OK && i < t->child_count; i++) {
         const struct dr_sql_foreign_key *k = &t->child[i];
-        if (!k->is_self && children_of(d->found, k) == NULL) {
+        struct node *child = child_of(d, k);
+        if (!k->is_self) {
+            add_found(d, child);
+        }
+        DR_AUTO(json) json_t *storable = dr_legal_hold_json(&child->found);
+        if (storable == NULL) {
             rc = dr_fail_text(err);
         } else if (!is_visible(k) && d->is_strict) {
             rc = dr_fail(err, DR_DENIED, "%s.%s refers to %s, and this login cannot read it",
                          k->child_schema, k->child_table, t->name);
-        } else if (is_visible(k) && k->on_delete != DR_SQL_SET_NULL &&
-                   !dr_json_get_flag(children_of(d->owned, k), "is_seen")) {
-            rc = descend(d, children_of(d->owned, k), err);
+        } else if (is_visible(k) && k->on_delete != DR_SQL_SET_NULL && !child->is_seen) {
+            rc = descend(d, child, err);
         }
     }
     d->depth--;
-    if (rc != DR_OK) {
-        dr_sql_table_destroy(t);
-        return rc;
-    }
-    DR_ARRAY_GROW(d->table, d->count, d->room);
+    DR_ARRAY_GROW_IN(d->arena, d->table, d->count, d->room);
     d->table[d->count++] = t;
-    return DR_OK;
+    return rc;
 }
 
 /* The conditions of a table's parents are complete, so its own are too. Passes them on. */
-static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t, json_t *rows,
-                            struct dr_err *err)
+static enum dr_code pass_on(struct descent *d, const struct dr_sql_table *t,
+                            struct dr_legal_hold *rows, struct dr_err *err)
 {
     const struct dr_sql_foreign_key *const end = t->child + t->child_count;
-    const bool needs_tree =
-        json_object_get(rows, "own") != NULL && !dr_json_get_flag(rows, "is_tree");
+    const bool needs_tree = rows->own != NULL && !rows->is_tree;
     for (const struct dr_sql_foreign_key *k = t->child; needs_tree && k < end; k++) {
         if (k->is_self && is_visible(k)) {
-            DR_AUTO(json) json_t *before = json_copy(rows);
-            if (before == NULL || json_object_set_new(rows, "is_tree", json_true()) != 0) {
-                return dr_fail_text(err);
-            }
-            DR_TRY(widen(rows, before, t, k, err));
+            rows->is_tree = true;
+            DR_TRY(widen(rows, rows, t, k, err));
         }
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < end; k++) {
         if (!k->is_self && is_visible(k) && !is_repeated(t, k)) {
-            const bool is_part = k->on_delete != DR_SQL_SET_NULL &&
-                                 dr_json_get_flag(children_of(d->owned, k), "is_seen");
-            DR_TRY(widen(children_of(is_part ? d->owned : d->found, k), rows, t, k, err));
+            struct node *child = child_of(d, k);
+            const bool is_part = k->on_delete != DR_SQL_SET_NULL && child->is_seen;
+            DR_TRY(widen(is_part ? &child->owned : &child->found, rows, t, k, err));
         }
     }
     return DR_OK;
 }
 
 /* Parents come first. What reaches a table later, by a cycle, is held but not followed again. */
-static enum dr_code write_conditions(struct descent *d, json_t *hold, struct dr_err *err)
+static enum dr_code write_conditions(struct descent *d, struct dr_legal_hold *hold,
+                                     struct dr_err *err)
 {
     for (size_t i = d->count; i-- > 0;) {
         const struct dr_sql_table *t = d->table[i];
-        json_t *owned = rows_of(d->owned, t->schema, t->name);
+        struct node *n = node_of(d, t->schema, t->name);
         const bool is_root = i + 1 == d->count;
-        (void)json_object_del(owned, "is_seen");
-        DR_TRY(pass_on(d, t, is_root ? hold : owned, err));
+        n->is_seen = false;
+        DR_TRY(pass_on(d, t, is_root ? hold : &n->owned, err));
         if (!is_root) {
-            DR_TRY(widen(rows_of(d->found, t->schema, t->name), owned, t, NULL, err));
+            add_found(d, n);
+            DR_TRY(widen(&n->found, &n->owned, t, NULL, err));
         }
     }
     return DR_OK;
 }
 
-enum dr_code hold_find_children(struct dr_sqldb *db, json_t *hold, json_t **out, struct dr_err *err)
+enum dr_code hold_find_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
+                                struct dr_legal_hold **out, struct dr_err *err)
 {
-    const bool is_held = dr_json_get_flag(hold, "with_children");
     struct descent d = {.db = db,
-                        .is_strict = is_held && json_object_get(hold, "children") == NULL,
-                        .is_later = json_object_get(hold, "children") != NULL,
-                        .found = json_object(),
-                        .owned = json_object()};
-    enum dr_code rc = descend(
-        &d, rows_of(d.owned, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table")),
-        err);
-    if (rc == DR_OK && is_held) {
+                        .is_strict = hold->with_children && !hold->has_children,
+                        .is_later = hold->has_children,
+                        .arena = hold->arena,
+                        .last = out};
+    *out = NULL;
+    enum dr_code rc = descend(&d, node_of(&d, hold->database, hold->table), err);
+    if (rc == DR_OK && hold->with_children) {
         rc = write_conditions(&d, hold, err);
-    }
-    const char *key;
-    json_t *child;
-    *out = json_array();
-    json_object_foreach(d.found, key, child)
-    {
-        dr_json_push(out, json_incref(child));
     }
     while (d.count > 0) {
         dr_sql_table_destroy(d.table[--d.count]);
     }
-    dr_free((void *)d.table);
-    json_decref(d.found);
-    json_decref(d.owned);
-    return rc == DR_OK && *out == NULL ? dr_fail_text(err) : rc;
+    dr_set_fini(&d.names);
+    return rc;
 }
 
-/* Whether one of the hold's records is the same in the first `count` of these. */
-static bool is_recorded(const json_t *hold, const json_t *child, size_t count)
+static bool is_same_table(const struct dr_legal_hold *a, const struct dr_legal_hold *b)
 {
-    static const char *const keys[] = {"database", "table", "held"};
-    const json_t *children = json_object_get(hold, "children");
-    for (size_t i = 0; i <= json_array_size(children); i++) {
-        const json_t *record = i == 0 ? hold : json_array_get(children, i - 1);
-        bool is_same = true;
-        for (size_t k = 0; k < count; k++) {
-            is_same = is_same &&
-                      json_equal(json_object_get(record, keys[k]), json_object_get(child, keys[k]));
-        }
-        if (is_same) {
-            return true;
+    return dr_is_same_text(a->database, b->database) && dr_is_same_text(a->table, b->table);
+}
+
+static bool is_same_rows(const struct dr_legal_hold *a, const struct dr_legal_hold *b)
+{
+    return is_same_table(a, b) && dr_is_same_text(a->held, b->held);
+}
+
+/* Appends a child to the hold's chain unless it is recorded. An equal one is moved over from
+ * `before`, so the arena grows only when the schema changes. */
+static void add_later(struct dr_legal_hold *hold, const struct dr_legal_hold *child,
+                      struct dr_legal_hold **before)
+{
+    bool is_again = false;
+    struct dr_legal_hold *last = hold;
+    for (struct dr_legal_hold *e = hold; e != NULL; last = e, e = e->next_child) {
+        is_again = is_again || (!e->is_later && is_same_table(e, child));
+        if (child->held == NULL || is_same_rows(e, child)) {
+            return;
         }
     }
-    return false;
+    while (*before != NULL && !is_same_rows(*before, child)) {
+        before = &(*before)->next_child;
+    }
+    if (*before != NULL) {
+        last->next_child = *before;
+        *before = (*before)->next_child;
+        last->next_child->next_child = NULL;
+        return;
+    }
+    const struct dr_legal_hold added = {.name = hold->name,
+                                        .database = dr_arena_strdup(hold->arena, child->database),
+                                        .table = dr_arena_strdup(hold->arena, child->table),
+                                        .own = dr_arena_strdup(hold->arena, child->own),
+                                        .held = dr_arena_strdup(hold->arena, child->held),
+                                        .zone = hold->zone,
+                                        .is_certain = hold->is_certain,
+                                        .is_child = true,
+                                        .is_later = true,
+                                        .is_again = is_again};
+    last->next_child = dr_arena_memdup(hold->arena, &added, sizeof added);
 }
 
 /* A purge with children asks for each of its tables, so the answer lasts for a moment. If the
  * hold's table cannot be found, the recorded children are all that is known. */
-static enum dr_code find_later(struct dr_sqldb *db, json_t *hold, struct dr_err *err)
+enum dr_code hold_refresh_children(struct dr_sqldb *db, struct dr_legal_hold *hold,
+                                   struct dr_err *err)
 {
-    const json_int_t until = dr_json_get_integer(hold, "later_until");
-    json_t *found = NULL;
-    if (json_object_get(hold, "children") == NULL ||
-        ((json_int_t)dr_mono_now() < until && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE)) {
+    if (!hold->has_children ||
+        (dr_mono_now() < hold->later_until && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE)) {
         return DR_OK;
     }
-    json_t *root = json_copy(hold); /* its table may have come to refer to itself */
-    enum dr_code rc = root == NULL ? dr_fail_text(err) : hold_find_children(db, root, &found, err);
-    dr_json_push(&found,
-                 json_pack("{s:O, s:O, s:O*, s:O*}", "database", json_object_get(root, "database"),
-                           "table", json_object_get(root, "table"), "own",
-                           json_object_get(root, "own"), "held", json_object_get(root, "held")));
-    json_decref(root);
-    for (size_t i = json_array_size(found); i-- > 0;) {
-        json_t *child = json_array_get(found, i);
-        (void)json_object_set_new(child, "is_again", json_boolean(is_recorded(hold, child, 2)));
-        (void)((json_object_get(child, "held") == NULL || is_recorded(hold, child, 3)) &&
-               json_array_remove(found, i));
+    DR_AUTO(arena) struct dr_arena *arena = dr_arena_create(HOLD_BLOCK_BYTES);
+    struct dr_legal_hold root = *hold, *found = NULL, *recorded = hold;
+    root.arena = arena;
+    const enum dr_code rc = hold_find_children(db, &root, &found, err);
+    DR_TRY(rc == DR_NOT_FOUND || rc == DR_DENIED ? DR_OK : rc);
+    while (recorded->next_child != NULL && !recorded->next_child->is_later) {
+        recorded = recorded->next_child;
     }
-    if (rc != DR_OK && rc != DR_NOT_FOUND && rc != DR_DENIED) {
-        json_decref(found);
-        return rc;
+    struct dr_legal_hold *before = recorded->next_child;
+    recorded->next_child = NULL;
+    for (; found != NULL; found = found->next_child) {
+        add_later(hold, found, &before);
     }
-    return json_object_update_new(hold, json_pack("{s:o, s:I}", "later", found, "later_until",
-                                                  (json_int_t)dr_mono_now() + FRESH_MS)) == 0
-               ? DR_OK
-               : dr_fail_text(err);
-}
-
-enum dr_code hold_list_entries(struct dr_sqldb *db, json_t *hold, json_t *out, struct dr_err *err)
-{
-    static const char *const lists[] = {"children", "later"};
-    const enum dr_code rc = find_later(db, hold, err);
-    int bad = rc == DR_OK ? json_array_append(out, hold) : 0;
-    for (size_t n = 0; rc == DR_OK && n < sizeof lists / sizeof lists[0]; n++) {
-        const json_t *children = json_object_get(hold, lists[n]);
-        for (size_t i = 0; i < json_array_size(children); i++) {
-            json_t *child = json_copy(json_array_get(children, i));
-            if (json_object_get(hold, "oid") == NULL) {
-                (void)json_object_del(child, "oid");
-            }
-            bad |= json_object_update_new(
-                child, json_pack("{s:O*, s:O*, s:b, s:b}", "name", json_object_get(hold, "name"),
-                                 "zone", json_object_get(hold, "zone"), "certain",
-                                 dr_json_get_flag(hold, "certain"), "is_child", true));
-            bad |= json_array_append_new(out, child);
-        }
-    }
-    return bad == 0 ? rc : dr_fail_text(err);
+    add_later(hold, &root, &before); /* its table may have come to refer to itself */
+    hold->later_until = dr_mono_now() + FRESH_MS;
+    return DR_OK;
 }

@@ -9,11 +9,11 @@
 /* ---- how a hold relates to a table ---- */
 
 struct relation {
-    bool is_missing;     /* the hold's table is gone */
-    bool is_hidden;      /* this login cannot tell */
-    bool covers;         /* the hold's condition applies to all rows */
-    struct dr_str parts; /* otherwise to the rows of these oids */
-    bool is_named;       /* it does so because of the hold's own table, and not of a former one */
+    bool is_missing;      /* the hold's table is gone */
+    bool is_hidden;       /* this login cannot tell */
+    bool covers;          /* the hold's condition applies to all rows */
+    struct dr_str *parts; /* otherwise to the rows of these oids */
+    bool is_named;        /* it does so because of the hold's own table, and not of a former one */
 };
 
 static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t count,
@@ -25,23 +25,23 @@ static enum dr_code take_table(void *arg, const struct dr_value *v, uint32_t cou
     r->covers = r->covers || v[HELD_PLACE].i == 2;
     if (v[HELD_PLACE].i > 0) {
         r->is_named = r->is_named || is_attached;
-        dr_str_addf(&r->parts, "%s%.*s", r->parts.len > 0 ? ", " : "", (int)v[HELD_OID].len,
+        dr_str_addf(r->parts, "%s%.*s", r->parts->len > 0 ? ", " : "", (int)v[HELD_OID].len,
                     (const char *)v[HELD_OID].data);
     }
     return DR_OK;
 }
 
-static bool is_alike(const json_t *hold, const struct dr_sql_table *t)
+static bool is_alike(const struct dr_legal_hold *hold, const struct dr_sql_table *t)
 {
-    return hold_has_columns(hold, t) && dr_json_get_length(hold, "columns") == t->column_count;
+    return hold_has_columns(hold, t) && hold->columns.count == t->column_count;
 }
 
-static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
+static enum dr_code look_for_table(struct dr_sqldb *db, const struct dr_legal_hold *hold,
                                    const struct dr_sql_table *t, struct relation *r,
                                    struct dr_err *err)
 {
     struct dr_str sql = {0};
-    dr_sql_quote_table(&sql, dr_json_get_text(hold, "database"), dr_json_get_text(hold, "table"));
+    dr_sql_quote_table(&sql, hold->database, hold->table);
     const enum dr_code rc = hold_probe(db, sql.data, err);
     dr_str_fini(&sql);
     r->is_missing = hold_is_rejection(rc);
@@ -53,24 +53,22 @@ static enum dr_code look_for_table(struct dr_sqldb *db, const json_t *hold,
         return DR_OK;
     }
     /* Any partition may have been exchanged with a table like it. */
-    r->covers = dr_json_get_flag(hold, "is_partitioned") && t->partitions.count == 0 &&
-                (dr_legal_names(hold, t->schema, NULL) ||
-                 (dr_json_get_flag(hold, "certain") && is_alike(hold, t)));
+    r->covers = hold->is_partitioned && t->partitions.count == 0 &&
+                (dr_legal_names(hold, t->schema, NULL) || (hold->is_certain && is_alike(hold, t)));
     return r->covers ? DR_OK : hold_has_moved_to(db, hold, t->schema, t->name, &r->covers, err);
 }
 
-static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
-                           struct relation *r, struct dr_err *err)
+static enum dr_code relate(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                           const struct dr_sql_table *t, struct relation *r, struct dr_err *err)
 {
-    const char *table = dr_json_get_text(hold, "table");
-    if (t->shard_of != NULL && table != NULL && strcmp(t->shard_of, table) == 0) {
+    if (t->shard_of != NULL && hold->table != NULL && strcmp(t->shard_of, hold->table) == 0) {
         r->covers = true;
-    } else if (dr_json_get_flag(hold, "sharded")) {
-        r->covers = t->shard_of != NULL ? table == NULL : dr_legal_names(hold, NULL, t->name);
+    } else if (hold->is_sharded) {
+        r->covers = t->shard_of != NULL ? hold->table == NULL : dr_legal_names(hold, NULL, t->name);
     } else if (t->dialect == DR_SQL_POSTGRES) {
         r->is_missing = true;
         return hold_find_tables(db, hold, t, take_table, r, err);
-    } else if (table == NULL || dr_legal_names(hold, t->schema, t->name)) {
+    } else if (hold->table == NULL || dr_legal_names(hold, t->schema, t->name)) {
         r->covers = dr_legal_names(hold, t->schema, t->name);
     } else {
         return look_for_table(db, hold, t, r, err);
@@ -80,13 +78,12 @@ static enum dr_code relate(struct dr_sqldb *db, const json_t *hold, const struct
 }
 
 /* Whether `t` could be the hold's table under a new name, although nothing shows that. */
-static bool may_be_renamed(const json_t *hold, const struct dr_sql_table *t,
+static bool may_be_renamed(const struct dr_legal_hold *hold, const struct dr_sql_table *t,
                            const struct relation *r)
 {
     const bool is_near = dr_legal_names(hold, t->schema, NULL);
-    const bool is_certain = dr_json_get_flag(hold, "certain");
-    return r->is_missing && !r->covers && (is_near || is_certain) &&
-           (is_alike(hold, t) || (is_near && is_certain && !r->is_hidden));
+    return r->is_missing && !r->covers && (is_near || hold->is_certain) &&
+           (is_alike(hold, t) || (is_near && hold->is_certain && !r->is_hidden));
 }
 
 /* ---- the condition ---- */
@@ -102,19 +99,23 @@ struct reading {
     struct dr_sql_legal *out;
 };
 
-static void refuse(struct reading *g, const char *text, struct dr_err *err)
+static enum dr_code DR_PRINTF(3, 4)
+    refuse(struct reading *g, struct dr_err *err, const char *fmt, ...)
 {
-    g->out->refusal = text;
+    va_list args;
+    va_start(args, fmt);
+    g->out->refusal = dr_arena_vprintf(g->arena, fmt, args);
+    va_end(args);
     dr_err_clear(err);
+    return DR_OK;
 }
 
 /* For a statement on `table` in a session with any settings. Never NULL for a row. The condition
  * may have the name of the hold's table in front of its columns. */
-static void add_held(const json_t *hold, const char *table, struct dr_str *out)
+static void add_held(const struct dr_legal_hold *hold, const char *table, struct dr_str *out)
 {
-    const char *held = dr_json_get_text(hold, "held");
-    const char *text = held != NULL ? held : hold_own_condition(hold);
-    const char *own = dr_json_get_text(hold, "table");
+    const char *text = hold->held != NULL ? hold->held : hold_own_condition(hold);
+    const char *own = hold->table;
     const bool is_renamed =
         own != NULL && strcmp(own, table) != 0 && !dr_sql_reads_table(text, own);
     DR_AUTO(str) struct dr_str renamed = {0};
@@ -130,17 +131,16 @@ static void add_held(const json_t *hold, const char *table, struct dr_str *out)
         }
     }
     dr_sql_add_where(out, dr_str_text(&renamed));
-    dr_str_add(out, held != NULL ? "" : " IS NOT FALSE");
+    dr_str_add(out, hold->held != NULL ? "" : " IS NOT FALSE");
 }
 
 /* Changing a table that a hold's subquery reads could change what the hold selects. If it is a
  * parent, the rows that held rows refer to are held too; otherwise all are. */
-static void add_reader(struct reading *g, const json_t *hold)
+static void add_reader(struct reading *g, const struct dr_legal_hold *hold)
 {
     const struct dr_sql_table *t = g->table;
-    const char *where = dr_json_get_text(hold, "where");
     bool is_parent = false;
-    if (where == NULL || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
+    if (hold->where == NULL || !dr_sql_reads_table(hold_own_condition(hold), t->name)) {
         return;
     }
     for (const struct dr_sql_foreign_key *k = t->child; k < t->child + t->child_count; k++) {
@@ -158,23 +158,23 @@ static void add_reader(struct reading *g, const json_t *hold)
         dr_str_add(&g->terms, ")) IS TRUE");
         is_parent = true;
     }
-    *(is_parent ? &g->out->name : &g->reader) = dr_json_get_text(hold, "name");
+    *(is_parent ? &g->out->name : &g->reader) = hold->name;
 }
 
-static void note_risk(struct reading *g, const json_t *hold)
+static void note_risk(struct reading *g, const struct dr_legal_hold *hold)
 {
     const char *before = g->out->at_risk;
     g->out->at_risk = dr_arena_printf(g->arena, "%s%s%s", before != NULL ? before : "",
-                                      before != NULL ? " " : "", dr_json_get_text(hold, "name"));
+                                      before != NULL ? " " : "", hold->name);
 }
 
 /* With another search path, the condition may find other operators. */
-static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct dr_err *err)
+static enum dr_code compare_paths(struct reading *g, const struct dr_legal_hold *hold,
+                                  struct dr_err *err)
 {
-    const char *own = dr_json_get_text(hold, "path");
     const char *path = NULL;
-    DR_TRY(own == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
-    if (path != NULL && strcmp(path, own) != 0) {
+    DR_TRY(hold->path == NULL ? DR_OK : dr_sql_read_path(g->db, g->arena, &path, err));
+    if (path != NULL && strcmp(path, hold->path) != 0) {
         note_risk(g, hold);
     }
     return DR_OK;
@@ -182,11 +182,11 @@ static enum dr_code compare_paths(struct reading *g, const json_t *hold, struct 
 
 /* Of many keys, only those slices are added in which the condition has lost a row. The others would
  * make every statement slow. */
-static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_err *err)
+static enum dr_code add_pins(struct reading *g, const struct dr_legal_hold *hold,
+                             struct dr_err *err)
 {
-    const json_t *pinned = json_object_get(hold, "pinned");
-    for (size_t i = 0; i < json_array_size(pinned); i++) {
-        const char *slice = json_string_value(json_array_get(pinned, i));
+    for (size_t i = 0; i < hold->pinned.count; i++) {
+        const char *slice = hold->pinned.text[i];
         uint64_t lost = !hold_has_many_pins(g->db, hold);
         if (lost == 0) {
             struct dr_str sql = {0};
@@ -207,7 +207,8 @@ static enum dr_code add_pins(struct reading *g, const json_t *hold, struct dr_er
 
 /* Fails if row security may hide from this login what the condition looks up. That of the table
  * itself does no harm, so a row of NULLs then stands in for it. */
-static enum dr_code check_sight(const struct reading *g, const json_t *hold, struct dr_err *err)
+static enum dr_code check_sight(const struct reading *g, const struct dr_legal_hold *hold,
+                                struct dr_err *err)
 {
     const struct dr_sql_table *t = g->table;
     if (t->dialect != DR_SQL_POSTGRES || strchr(hold_own_condition(hold), '(') == NULL) {
@@ -223,8 +224,8 @@ static enum dr_code check_sight(const struct reading *g, const json_t *hold, str
     return hold_is_rejection(x.rc) && x.rc != DR_DENIED ? DR_OK : x.rc;
 }
 
-static enum dr_code try_term(const struct reading *g, const json_t *hold, const char *term,
-                             struct dr_err *err)
+static enum dr_code try_term(const struct reading *g, const struct dr_legal_hold *hold,
+                             const char *term, struct dr_err *err)
 {
     struct dr_str sql = {0};
     dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 0", g->table->quoted, term);
@@ -232,20 +233,19 @@ static enum dr_code try_term(const struct reading *g, const json_t *hold, const 
     return check_sight(g, hold, err);
 }
 
-static enum dr_code add_term(struct reading *g, const json_t *hold, const struct relation *r,
-                             struct dr_err *err)
+static enum dr_code add_term(struct reading *g, const struct dr_legal_hold *hold,
+                             const struct relation *r, struct dr_err *err)
 {
-    const char *name = dr_json_get_text(hold, "name");
     dr_str_add(&g->terms, g->terms.len > 0 ? " OR " : "");
     const size_t from = g->terms.len;
     if (!r->covers) {
-        dr_str_addf(&g->terms, "tableoid IN (%s) AND ", dr_str_text(&r->parts));
+        dr_str_addf(&g->terms, "tableoid IN (%s) AND ", dr_str_text(r->parts));
     }
     dr_str_addc(&g->terms, '(');
     add_held(hold, g->table->name, &g->terms);
     enum dr_code rc = add_pins(g, hold, err);
     dr_str_addc(&g->terms, ')');
-    g->out->name = name;
+    g->out->name = hold->name;
     g->is_covered = true;
     g->is_named = g->is_named || r->is_named;
     if (rc == DR_OK) {
@@ -254,80 +254,64 @@ static enum dr_code add_term(struct reading *g, const json_t *hold, const struct
     if (!hold_is_rejection(rc)) {
         return rc == DR_OK ? compare_paths(g, hold, err) : rc;
     }
-    refuse(g,
-           dr_arena_printf(g->arena,
-                           rc == DR_DENIED
-                               ? "the expression of legal hold %s fails (%.300s); let this login "
-                                 "read what %s reads"
-                               : "the expression of legal hold %s fails (%.300s); add a hold that "
-                                 "works, and release %s",
-                           name, err->msg, name),
-           err);
-    return DR_OK;
+    return refuse(g, err,
+                  rc == DR_DENIED
+                      ? "the expression of legal hold %s fails (%.300s); let this login "
+                        "read what %s reads"
+                      : "the expression of legal hold %s fails (%.300s); add a hold that "
+                        "works, and release %s",
+                  hold->name, err->msg, hold->name);
 }
 
-static enum dr_code add_related(struct reading *g, const json_t *hold, const struct relation *r,
-                                struct dr_err *err)
+static enum dr_code add_related(struct reading *g, const struct dr_legal_hold *hold,
+                                const struct relation *r, struct dr_err *err)
 {
-    const char *name = dr_json_get_text(hold, "name");
-    const char *table = dr_json_get_text(hold, "table");
     bool is_read = false;
     if (may_be_renamed(hold, g->table, r)) {
-        g->out->name = name;
-        refuse(g,
-               dr_arena_printf(g->arena,
-                               "legal hold %s is on %s, which this login cannot find; if it "
-                               "was renamed, hold it under its new name and release %s",
-                               name, table != NULL ? table : dr_json_get_text(hold, "database"),
-                               name),
-               err);
-        return DR_OK;
+        g->out->name = hold->name;
+        return refuse(g, err,
+                      "legal hold %s is on %s, which this login cannot find; if it "
+                      "was renamed, hold it under its new name and release %s",
+                      hold->name, hold->table != NULL ? hold->table : hold->database, hold->name);
     }
-    enum dr_code rc = DR_OK;
-    if (r->covers || r->parts.len > 0) {
-        rc = add_term(g, hold, r, err);
+    if (r->covers || r->parts->len > 0) {
+        DR_TRY(add_term(g, hold, r, err));
     } else if (!r->is_missing) {
         add_reader(g, hold);
     }
     /* Children only look up their parents, which are held themselves. */
-    if (rc == DR_OK && dr_json_get_text(hold, "where") != NULL) {
-        rc = hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err);
+    if (hold->where != NULL) {
+        DR_TRY(hold_looks_up(g->db, hold_own_condition(hold), g->table, &is_read, err));
     }
-    g->out->reader = is_read ? name : g->out->reader;
-    DR_TRY(rc);
-    if (!is_read) {
-        return DR_OK;
+    if (is_read) {
+        g->out->reader = hold->name;
+        note_risk(g, hold);
     }
-    note_risk(g, hold);
     return DR_OK;
 }
 
-static enum dr_code add_holds(struct reading *g, const json_t *holds, struct dr_err *err)
+static enum dr_code add_holds(struct reading *g, struct dr_legal_hold *first, struct dr_err *err)
 {
     const struct dr_sql_table *t = g->table;
     const char *near = NULL;
-    enum dr_code rc = DR_OK;
-    for (size_t i = 0; rc == DR_OK && g->out->refusal == NULL && i < json_array_size(holds); i++) {
-        const json_t *hold = json_array_get(holds, i);
-        struct relation r = {0};
-        near = dr_legal_names(hold, t->schema, NULL) ? dr_json_get_text(hold, "name") : near;
-        rc = relate(g->db, hold, t, &r, err);
-        if (rc == DR_OK) {
-            rc = add_related(g, hold, &r, err);
+    for (struct dr_legal_hold *hold = first; hold != NULL; hold = hold->next) {
+        DR_TRY(hold_refresh_children(g->db, hold, err));
+        for (const struct dr_legal_hold *e = hold; e != NULL && g->out->refusal == NULL;
+             e = e->next_child) {
+            DR_AUTO(str) struct dr_str parts = {0};
+            struct relation r = {.parts = &parts};
+            near = dr_legal_names(e, t->schema, NULL) ? hold->name : near;
+            DR_TRY(relate(g->db, e, t, &r, err));
+            DR_TRY(add_related(g, e, &r, err));
         }
-        dr_str_fini(&r.parts);
     }
-    DR_TRY(rc);
     if (g->out->refusal != NULL || near == NULL || !dr_sql_table_fires_users(t, DR_SQL_ON_DELETE)) {
         return DR_OK;
     }
-    refuse(g,
-           dr_arena_printf(g->arena,
-                           "deleting its rows runs a trigger, which could change rows under "
-                           "legal hold %s",
-                           near),
-           err);
-    return DR_OK;
+    return refuse(g, err,
+                  "deleting its rows runs a trigger, which could change rows under "
+                  "legal hold %s",
+                  near);
 }
 
 static enum dr_code read_privileges(struct reading *g, struct dr_err *err)
@@ -348,15 +332,8 @@ enum dr_code dr_sql_legal_read(struct dr_sqldb *db, const struct dr_legal_holds 
     if (!dr_legal_has_holds(holds) || t->is_view) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *entries = json_array();
-    enum dr_code rc = DR_OK;
     out->holds = holds;
-    for (size_t i = 0; rc == DR_OK && i < json_array_size(holds->list); i++) {
-        rc = hold_list_entries(db, json_array_get(holds->list, i), entries, err);
-    }
-    if (rc == DR_OK) {
-        rc = add_holds(&g, entries, err);
-    }
+    enum dr_code rc = add_holds(&g, holds->first, err);
     if (rc == DR_OK && dr_sqldb_info(db)->is_mysql) {
         rc = read_privileges(&g, err);
     }
@@ -393,17 +370,16 @@ static enum dr_code find_obstacle(struct dr_sqldb *db, const struct dr_sql_table
 {
     struct dr_str sql = {0};
     uint64_t found = !l->is_guessed;
-    enum dr_code rc = dr_sql_legal_guard(l, err);
-    if (rc == DR_OK && l->is_guessed) {
+    DR_TRY(dr_sql_legal_guard(l, err));
+    if (l->is_guessed) {
         dr_str_addf(&sql, "SELECT 1 FROM %s WHERE %s LIMIT 1", t->quoted, l->held);
-        rc = hold_ask(db, NULL, &sql, NULL, &found, err);
+        DR_TRY(hold_ask(db, NULL, &sql, NULL, &found, err));
     }
     *name_out = found > 0 && l->name != NULL ? l->name : l->reader;
-    DR_TRY(rc);
     if (*name_out == NULL && l->holds != NULL && dr_sql_table_fires_users(t, DR_SQL_ON_TRUNCATE)) {
         return dr_fail(err, DR_REFUSED,
                        "emptying %s runs a trigger, which could change rows under legal hold %s",
-                       t->name, dr_json_get_text(json_array_get(l->holds->list, 0), "name"));
+                       t->name, l->holds->first->name);
     }
     return DR_OK;
 }

@@ -38,14 +38,14 @@ DR_MUST enum dr_code dr_sql_legal_watch(struct dr_sqldb *db, const struct dr_sql
 /* For a shard: records in a new hold what its condition means, as far as that is the same on every
  * node; and adds the rows that a hold has there. */
 DR_MUST enum dr_code dr_sql_legal_settle(struct dr_sqldb *db, const char *schema, const char *table,
-                                         json_t *hold, struct dr_err *err);
+                                         struct dr_legal_hold *hold, struct dr_err *err);
 DR_MUST enum dr_code dr_sql_legal_count(struct dr_sqldb *db, const char *schema, const char *table,
-                                        const json_t *hold, struct dr_legal_count *sum,
-                                        struct dr_err *err);
+                                        const struct dr_legal_hold *hold,
+                                        struct dr_legal_count *sum, struct dr_err *err);
 /* As in struct dr_legal_ops. */
-DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, json_t *selection,
+DR_MUST enum dr_code dr_sql_legal_examine(struct dr_sqldb *db, struct dr_legal_hold *hold,
                                           struct dr_legal_count *out, struct dr_err *err);
-DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const json_t *hold,
+DR_MUST enum dr_code dr_sql_legal_recount(struct dr_sqldb *db, const struct dr_legal_hold *hold,
                                           struct dr_legal_count *out, struct dr_err *err);
 DR_MUST enum dr_code dr_sql_legal_find(struct dr_sqldb *db, const struct dr_legal_holds *holds,
                                        const char *schema, const char *table, const char **name_out,

@@ -13,8 +13,8 @@ enum { ROUNDS_MAX = 20 };
 struct search {
     const char *words;   /* of this round */
     bool has_query;      /* otherwise only functions count */
-    json_t *seen;        /* names of earlier rounds */
-    json_t *found;       /* and of this one */
+    struct dr_set found; /* names */
+    size_t earlier;      /* how many of them are from earlier rounds */
     struct dr_str texts; /* all definitions, without quotes */
     bool is_opaque;      /* one of them is not known */
 };
@@ -37,9 +37,9 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
     enum { NAME, IS_FUNCTION, TEXT };
     struct search *s = arg;
     DR_AUTO(free) char *name = dr_strndup(v[NAME].data, v[NAME].len);
-    if (json_object_get(s->seen, name) == NULL && dr_sql_has_name(s->words, name) &&
-        (s->has_query || v[IS_FUNCTION].i != 0)) {
-        dr_json_put(&s->found, name, json_true());
+    if (dr_set_find(&s->found, name, strlen(name)) >= s->earlier &&
+        dr_sql_has_name(s->words, name) && (s->has_query || v[IS_FUNCTION].i != 0)) {
+        (void)dr_set_add_text(&s->found, name);
         s->is_opaque = s->is_opaque || v[TEXT].type == DR_V_NULL;
         for (size_t i = 0; v[TEXT].type != DR_V_NULL && i < v[TEXT].len; i++) {
             const char c = ((const char *)v[TEXT].data)[i];
@@ -47,8 +47,7 @@ static enum dr_code take_definition(void *arg, const struct dr_value *v, uint32_
         }
         dr_str_addc(&s->texts, ' ');
     }
-    const bool has_failed = s->found == NULL;
-    return has_failed ? dr_fail_text(err) : DR_OK;
+    return DR_OK;
 }
 
 /* Adds the definitions of the names in `words`. */
@@ -63,9 +62,7 @@ static enum dr_code search_once(struct dr_sqldb *db, const char *words, struct s
     DR_AUTO(free) char *copy = dr_strdup(words); /* s->texts may move */
     const struct dr_value param = hold_parameter(copy);
     s->words = copy;
-    if (json_object_update(s->seen, s->found) != 0) {
-        return dr_fail_text(err);
-    }
+    s->earlier = s->found.count;
     return dr_sqldb_query(db, sql[dr_sqldb_info(db)->dialect], &param, 1, take_definition, s, err);
 }
 
@@ -78,8 +75,7 @@ static bool names_table(const char *condition, const char *table)
 enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const struct dr_sql_table *t,
                            bool *out, struct dr_err *err)
 {
-    struct search s = {
-        .has_query = has_query(condition), .seen = json_object(), .found = json_object()};
+    struct search s = {.has_query = has_query(condition)};
     *out = s.has_query && (t == NULL || names_table(condition, t->name));
     const bool is_open = !*out && (s.has_query || strchr(condition, '(') != NULL);
     enum dr_code rc = is_open ? search_once(db, condition, &s, err) : DR_OK;
@@ -93,8 +89,7 @@ enum dr_code hold_looks_up(struct dr_sqldb *db, const char *condition, const str
         }
         rc = search_once(db, words, &s, err);
     }
-    json_decref(s.seen);
-    json_decref(s.found);
+    dr_set_fini(&s.found);
     dr_str_fini(&s.texts);
     return rc;
 }

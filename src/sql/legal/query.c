@@ -14,7 +14,9 @@ struct dr_value hold_parameter(const char *text)
 
 enum dr_code hold_take_name(void *arg, const struct dr_value *v, uint32_t count, struct dr_err *err)
 {
-    return dr_json_add(arg, json_stringn_nocheck(v[0].data, v[0].len), err);
+    DR_AUTO(free) char *name = dr_strndup(v[0].data, v[0].len);
+    dr_legal_list_add(arg, name);
+    return DR_OK;
 }
 
 void hold_add_names(struct dr_str *sql, const char *const *name, uint32_t count)
@@ -32,11 +34,11 @@ static enum dr_code add_number(void *arg, const struct dr_value *v, uint32_t cou
     return DR_OK;
 }
 
-enum dr_code hold_ask(struct dr_sqldb *db, const json_t *hold, struct dr_str *sql,
+enum dr_code hold_ask(struct dr_sqldb *db, const struct dr_legal_hold *hold, struct dr_str *sql,
                       dr_sqldb_row_fn row, void *arg, struct dr_err *err)
 {
     enum dr_code rc =
-        dr_sql_query_in(db, dr_json_get_text(hold, "zone"), dr_json_get_text(hold, "path"),
+        dr_sql_query_in(db, hold != NULL ? hold->zone : NULL, hold != NULL ? hold->path : NULL,
                         sql->data, row != NULL ? row : add_number, arg, err);
     dr_str_fini(sql);
     return rc;
@@ -50,50 +52,45 @@ enum dr_code hold_probe(struct dr_sqldb *db, const char *table, struct dr_err *e
 }
 
 /* A handle of SQLite keeps what it knows of a table until the schema changes. */
-bool hold_has_many_pins(const struct dr_sqldb *db, const json_t *hold)
+bool hold_has_many_pins(const struct dr_sqldb *db, const struct dr_legal_hold *hold)
 {
-    return dr_json_get_length(hold, "pinned") > 1 && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE;
+    return hold->pinned.count > 1 && dr_sqldb_info(db)->dialect != DR_SQL_SQLITE;
 }
 
-const char *hold_own_condition(const json_t *hold)
+const char *hold_own_condition(const struct dr_legal_hold *hold)
 {
-    const char *own = dr_json_get_text(hold, "own");
-    const char *written = dr_json_get_text(hold, "where");
-    return own != NULL ? own : written != NULL ? written : "1 = 1";
+    return hold->own != NULL ? hold->own : hold->where != NULL ? hold->where : "1 = 1";
 }
 
-bool hold_has_columns(const json_t *hold, const struct dr_sql_table *t)
+bool hold_has_columns(const struct dr_legal_hold *hold, const struct dr_sql_table *t)
 {
-    const json_t *names = json_object_get(hold, "columns");
-    bool has_all = json_array_size(names) > 0;
-    for (size_t i = 0; has_all && i < json_array_size(names); i++) {
-        has_all = dr_sql_table_column(t, json_string_value(json_array_get(names, i))) != NULL;
+    bool has_all = hold->columns.count > 0;
+    for (size_t i = 0; has_all && i < hold->columns.count; i++) {
+        has_all = dr_sql_table_column(t, hold->columns.text[i]) != NULL;
     }
     return has_all;
 }
 
-enum dr_code hold_find_tables(struct dr_sqldb *db, const json_t *hold, const struct dr_sql_table *t,
-                              dr_sqldb_row_fn row, void *arg, struct dr_err *err)
+enum dr_code hold_find_tables(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                              const struct dr_sql_table *t, dr_sqldb_row_fn row, void *arg,
+                              struct dr_err *err)
 {
-    const char *oid = dr_json_get_flag(hold, "certain") ? dr_json_get_text(hold, "oid") : NULL;
+    const char *oid = hold->is_certain ? hold->oid : NULL;
     DR_AUTO(json)
     json_t *names =
-        json_pack("[O?O?]", json_object_get(hold, "kin"), json_object_get(hold, "columns"));
+        json_pack("[o?o?]", dr_legal_list_json(hold->kin), dr_legal_list_json(hold->columns));
     DR_AUTO(free) char *kin = dr_json_text(names);
-    const struct dr_value param[] = {
-        hold_parameter(dr_json_get_text(hold, "database")),
-        hold_parameter(dr_json_get_text(hold, "table")),
-        hold_parameter(oid),
-        hold_parameter(oid == NULL ? NULL : dr_json_get_text(hold, "parts")),
-        hold_parameter(oid == NULL ? NULL : dr_json_get_text(hold, "newest")),
-        hold_parameter(kin),
-        hold_parameter(t == NULL ? NULL : t->schema),
-        hold_parameter(t == NULL ? NULL : t->name)};
-    if (kin == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_sqldb_query(db, postgres_held_sql, param, sizeof param / sizeof param[0], row, arg,
-                          err);
+    const struct dr_value param[] = {hold_parameter(hold->database),
+                                     hold_parameter(hold->table),
+                                     hold_parameter(oid),
+                                     hold_parameter(oid == NULL ? NULL : hold->parts),
+                                     hold_parameter(oid == NULL ? NULL : hold->newest),
+                                     hold_parameter(kin),
+                                     hold_parameter(t == NULL ? NULL : t->schema),
+                                     hold_parameter(t == NULL ? NULL : t->name)};
+    return kin == NULL ? dr_fail_text(err)
+                       : dr_sqldb_query(db, postgres_held_sql, param,
+                                        sizeof param / sizeof param[0], row, arg, err);
 }
 
 static enum dr_code take_top(void *arg, const struct dr_value *v, uint32_t count,
@@ -103,9 +100,9 @@ static enum dr_code take_top(void *arg, const struct dr_value *v, uint32_t count
 }
 
 /* A condition that the table rejects selects nothing there. */
-static enum dr_code count_where(struct dr_sqldb *db, const json_t *hold, const char *schema,
-                                const char *table, const char *where, uint64_t *out,
-                                struct dr_err *err)
+static enum dr_code count_where(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                                const char *schema, const char *table, const char *where,
+                                uint64_t *out, struct dr_err *err)
 {
     struct dr_str sql = {0};
     dr_str_add(&sql, "SELECT count(*) FROM ");
@@ -116,52 +113,51 @@ static enum dr_code count_where(struct dr_sqldb *db, const json_t *hold, const c
     return hold_is_rejection(rc) ? DR_OK : rc;
 }
 
-static bool was_copy(const json_t *hold, const char *schema, const char *table)
+static bool was_copy(const struct dr_legal_hold *hold, const char *schema, const char *table)
 {
-    const json_t *copies = json_object_get(hold, "copies");
-    return dr_json_lists(copies, table) && dr_legal_names(hold, schema, NULL);
+    bool is_listed = false;
+    for (size_t i = 0; !is_listed && i < hold->copies.count; i++) {
+        is_listed = strcmp(hold->copies.text[i], table) == 0;
+    }
+    return is_listed && dr_legal_names(hold, schema, NULL);
 }
 
 /* In another database, a tenant may have the same keys, or rows that have changed here since. */
-enum dr_code hold_has_moved_to(struct dr_sqldb *db, const json_t *hold, const char *schema,
-                               const char *table, bool *out, struct dr_err *err)
+enum dr_code hold_has_moved_to(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                               const char *schema, const char *table, bool *out, struct dr_err *err)
 {
-    const char *const sample[] = {dr_json_get_text(hold, "sample"),
-                                  dr_json_get_text(hold, "sample_keys")};
+    const char *const sample[] = {hold->sample, hold->sample_keys};
     const bool is_near = dr_legal_names(hold, schema, NULL);
-    enum dr_code rc = DR_OK;
     *out = false;
     if (sample[0] == NULL || sample[1] == NULL || was_copy(hold, schema, table)) {
         return DR_OK;
     }
-    for (size_t i = 0; rc == DR_OK && !*out && i < (is_near ? 2U : 1U); i++) {
+    for (size_t i = 0; !*out && i < (is_near ? 2U : 1U); i++) {
         uint64_t here = 0;
         uint64_t there = 0;
-        if ((rc = count_where(db, hold, schema, table, sample[i], &here, err)) == DR_OK &&
-            here > 0) {
-            rc = count_where(db, hold, dr_json_get_text(hold, "database"),
-                             dr_json_get_text(hold, "table"), sample[is_near ? i : 1], &there, err);
+        DR_TRY(count_where(db, hold, schema, table, sample[i], &here, err));
+        if (here > 0) {
+            DR_TRY(count_where(db, hold, hold->database, hold->table, sample[is_near ? i : 1],
+                               &there, err));
         }
         *out = here > there;
     }
-    return rc;
+    return DR_OK;
 }
 
-static enum dr_code add_table(json_t *list, const char *schema, const char *table,
-                              struct dr_err *err)
+static void add_table(struct dr_legal_list *list, const char *schema, const char *table)
 {
     DR_AUTO(str) struct dr_str sql = {0};
     dr_sql_quote_table(&sql, schema, table);
-    const bool is_added = json_array_append_new(list, json_string_nocheck(sql.data)) == 0;
-    return is_added ? DR_OK : dr_fail_text(err);
+    dr_legal_list_add(list, sql.data);
 }
 
-enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *out,
-                               struct dr_err *err)
+enum dr_code hold_find_sampled(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                               struct dr_legal_list *out, struct dr_err *err)
 {
-    const char *schema = dr_json_get_text(hold, "database");
-    const char *sample = dr_json_get_text(hold, "sample");
+    const char *schema = hold->database;
     const struct dr_value param = hold_parameter(schema);
+    struct dr_legal_list all = {.arena = out->arena};
     DR_TRY(dr_sqldb_query(
         db,
         dr_sqldb_info(db)->dialect == DR_SQL_MARIADB
@@ -169,40 +165,40 @@ enum dr_code hold_find_sampled(struct dr_sqldb *db, const json_t *hold, json_t *
               "TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
             : "SELECT name FROM sqlite_master WHERE ? = 'main' AND type = 'table' AND name NOT "
               "GLOB 'sqlite_*'",
-        &param, 1, hold_take_name, out, err));
-    enum dr_code rc = DR_OK;
-    for (size_t i = json_array_size(out); rc == DR_OK && sample != NULL && i-- > 0;) {
-        const char *table = json_string_value(json_array_get(out, i));
-        uint64_t found = 0;
-        if (!was_copy(hold, schema, table)) {
-            rc = count_where(db, hold, schema, table, sample, &found, err);
+        &param, 1, hold_take_name, &all, err));
+    for (size_t i = 0; i < all.count; i++) {
+        uint64_t found = hold->sample == NULL;
+        if (hold->sample != NULL && !was_copy(hold, schema, all.text[i])) {
+            DR_TRY(count_where(db, hold, schema, all.text[i], hold->sample, &found, err));
         }
-        (void)(found == 0 && json_array_remove(out, i));
+        if (found > 0) {
+            dr_legal_list_add(out, all.text[i]);
+        }
     }
-    return rc;
+    return DR_OK;
 }
 
-enum dr_code hold_list_tables(struct dr_sqldb *db, const json_t *hold, json_t *out,
-                              struct dr_err *err)
+enum dr_code hold_list_tables(struct dr_sqldb *db, const struct dr_legal_hold *hold,
+                              struct dr_legal_list *out, struct dr_err *err)
 {
-    const char *schema = dr_json_get_text(hold, "database");
-    const char *table = dr_json_get_text(hold, "table");
-    const char *sample = dr_json_get_text(hold, "sample");
-    uint64_t found = table != NULL && sample == NULL;
+    const char *schema = hold->database;
+    uint64_t found = hold->table != NULL && hold->sample == NULL;
     if (dr_sqldb_info(db)->dialect == DR_SQL_POSTGRES) {
         return hold_find_tables(db, hold, NULL, take_top, out, err);
     }
-    DR_TRY(table == NULL ? DR_OK : add_table(out, schema, table, err));
-    if (sample != NULL) {
-        DR_TRY(count_where(db, hold, schema, table, sample, &found, err));
+    if (hold->table != NULL) {
+        add_table(out, schema, hold->table);
+    }
+    if (hold->sample != NULL) {
+        DR_TRY(count_where(db, hold, schema, hold->table, hold->sample, &found, err));
     }
     if (found > 0) {
         return DR_OK;
     }
-    DR_AUTO(json) json_t *names = json_array();
-    DR_TRY(hold_find_sampled(db, hold, names, err));
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        DR_TRY(add_table(out, schema, json_string_value(json_array_get(names, i)), err));
+    struct dr_legal_list names = {.arena = out->arena};
+    DR_TRY(hold_find_sampled(db, hold, &names, err));
+    for (size_t i = 0; i < names.count; i++) {
+        add_table(out, schema, names.text[i]);
     }
     return DR_OK;
 }

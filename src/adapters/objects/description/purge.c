@@ -11,6 +11,7 @@
 #include "data/warning.h"
 #include "engine/draft.h"
 #include "engine/option_shared.h"
+#include "engine/plan/builder.h"
 #include "engine/queue/queue.h"
 #include "engine/request/age.h"
 #include "engine/runner.h"

@@ -279,10 +279,7 @@ enum dr_code dr_redis_purge_survey(const struct dr_request *r, struct dr_store *
         dr_json_put(&spec, "planned_age", planned_age(r->planned_at));
     }
     DR_AUTO(free) char *text = spec == NULL ? NULL : dr_json_text(spec);
-    if (text == NULL) {
-        return dr_fail_text(err);
-    }
-    return dr_store_survey_spec(store, text, out, err);
+    return text == NULL ? dr_fail_text(err) : dr_store_survey_spec(store, text, out, err);
 }
 
 static enum dr_code resolve_age(struct dr_request *r, const json_t *found, struct dr_err *err)
