@@ -14,7 +14,7 @@ struct dr_nouns {
     const char *items;      /* "rows" */
 };
 
-/* A promise of tests/conform that cannot apply to a store. */
+/* Promises of tests/conform that cannot apply. `promise` lists their words in PROMISE_IF. */
 struct dr_store_exemption {
     const char *promise, *reason;
 };
