@@ -14,8 +14,7 @@
 #include "engine/privacy/subject/store.h"
 #include "sql/text/traits.h"
 
-extern const struct dr_store_holds dr_mysql_holds;
-extern const struct dr_store_holds dr_postgres_holds;
+extern const struct dr_store_holds dr_mysql_holds, dr_postgres_holds;
 
 enum { PASSWD_BYTES = 4096 };
 
@@ -42,8 +41,8 @@ const struct dr_store_description dr_mysql_description = {
     .sql = &(const struct dr_sql_traits){.dialect = DR_SQL_MARIADB},
 };
 
-/* Whether libpq's password file has a line for any host. */
-static bool has_wildcard_password(void)
+/* A service, or a line for any host in the password file. */
+static const char *find_libpq_password(void)
 {
     char path[PATH_MAX], buf[PASSWD_BYTES];
     struct passwd user, *found = NULL;
@@ -55,16 +54,11 @@ static bool has_wildcard_password(void)
     (void)snprintf(path, sizeof path, "%s/.pgpass", home);
     const char *given = getenv("PGPASSFILE");
     const char *file = given != NULL && given[0] != '\0' ? given : path;
-    return access(file, R_OK) == 0 &&
-           (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
-            dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
-}
-
-static const char *find_libpq_password(void)
-{
-    return dr_or_empty(getenv("PGSERVICE"))[0] != '\0' || has_wildcard_password()
-               ? "the password of PGSERVICE or of a * in .pgpass"
-               : NULL;
+    const bool has_wildcard =
+        access(file, R_OK) == 0 && (dr_text_load(file, DR_YAML_BYTES_MAX, &text, NULL) != DR_OK ||
+                                    dr_starts_with(text, "*:") || strstr(text, "\n*:") != NULL);
+    const bool has_service = dr_or_empty(getenv("PGSERVICE"))[0] != '\0';
+    return has_service || has_wildcard ? "the password of PGSERVICE or of a * in .pgpass" : NULL;
 }
 
 const struct dr_store_description dr_postgres_description = {
