@@ -205,15 +205,11 @@ struct succession {
 /* An identity's name has no dot. */
 static bool has_all_identities(const struct erasure_marks *m, const struct erasure_marks *other)
 {
-    const char *name = NULL;
-    json_t *set = NULL;
     size_t count = 0;
-    json_object_foreach(other->sets, name, set)
-    {
-        const json_t *own = json_object_get(m->sets, name);
-        for (void *at = strchr(name, '.') == NULL ? json_object_iter(set) : NULL; at != NULL;
-             at = json_object_iter_next(set, at), count++) {
-            if (json_object_get(own, json_object_iter_key(at)) == NULL) {
+    DR_EACH_SET (set, &other->sets) {
+        DR_EACH_MEMBER (hash, strchr(set->name, '.') == NULL ? set : NULL) {
+            count++;
+            if (!erasure_sets_have(&m->sets, set->name, hash.text)) {
                 return false;
             }
         }

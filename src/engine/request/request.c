@@ -277,7 +277,6 @@ void dr_request_destroy(struct dr_request *r)
     if (r->details != NULL && r->kind->release != NULL) {
         r->kind->release(r->details);
     }
-    json_decref(r->erasure);
     dr_spool_destroy(r->slices);
     dr_arena_destroy(r->arena); /* holds the request itself, too */
 }

@@ -46,7 +46,7 @@ struct dr_request {
     const char *why_alone;
     struct dr_spool *slices; /* slices.h; owned. Made by `parse` and filled by `survey`, or NULL */
 
-    json_t *erasure; /* engine/privacy/erasure/erasure.h; owned. NULL unless it erases people */
+    const struct dr_erasure_record *erasure; /* the kind owns it. NULL unless it erases people */
 
     bool allow_scan;
     /* See dr_request_read_sql_consent. */

@@ -159,8 +159,9 @@ static enum dr_code put_sealed(struct dr_queue *q, const struct dr_put *put,
 }
 
 /* An application may well make its idempotency key from the person's address. */
-static enum dr_code put_erasure(struct dr_queue *q, const json_t *erasure, struct dr_put put,
-                                struct sealing_feed feed, int64_t *op_id_out, struct dr_err *err)
+static enum dr_code put_erasure(struct dr_queue *q, const struct dr_erasure_record *erasure,
+                                struct dr_put put, struct sealing_feed feed, int64_t *op_id_out,
+                                struct dr_err *err)
 {
     char key[DR_SECRECY_HASH_BYTES];
     DR_AUTO(erasure_draft) struct dr_erasure_draft draft = {0};

@@ -45,9 +45,13 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
     dr_recall_pick(s->archives->undoable, &at, is_shared, values, picked);
 }
 
-static void add_shared(struct subject_search *s, json_t *lists, const char *name, json_t *values)
+void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts)
 {
-    (void)subject_have(s, json_array_extend(subject_member(lists, name, json_array), values) == 0);
+    struct erasure_set *set = erasure_sets_open(sets, name);
+    for (size_t i = 0; i < json_array_size(texts); i++) {
+        const json_t *text = json_array_get(texts, i);
+        erasure_set_put(set, json_string_value(text), json_string_length(text), 0);
+    }
 }
 
 static bool is_shareable(const struct subject_search *s, const char *name)
@@ -76,7 +80,7 @@ static void check_parent_keys(struct subject_search *s)
 
 /* Notes the recalled values that the search has not used, and returns whether there are any. A
  * unique value is not shared: it was the person's before it was given out again. */
-static bool note_shared(struct subject_search *s, struct subject_archives *a, json_t *record)
+static bool note_shared(struct subject_search *s, struct subject_archives *a)
 {
     const char *name;
     json_t *usable;
@@ -93,17 +97,15 @@ static bool note_shared(struct subject_search *s, struct subject_archives *a, js
             }
         }
         if (json_array_size(taken) > 0) {
-            const bool is_shared = is_shareable(s, name);
-            add_shared(s, json_object_get(record, is_shared ? "shared" : "reused"), name, taken);
-            add_shared(s, is_shared ? a->shared : a->reused, name, taken);
+            subject_add_texts(is_shareable(s, name) ? &a->learned.shared : &a->learned.reused, name,
+                              taken);
             is_any = true;
         }
     }
     return is_any;
 }
 
-/* Adds those of `ids` that no item of the place has to a->unowned. Returns whether there are any.
- */
+/* Adds those of `ids` that no item of the place has to `unowned`. Returns whether there are any. */
 static bool add_unowned(struct subject_search *s, const struct erasure_place *place,
                         const char *name, json_t *ids)
 {
@@ -119,9 +121,9 @@ static bool add_unowned(struct subject_search *s, const struct erasure_place *pl
         }
     }
     const bool is_any =
-        json_array_size(list) > 0 && json_object_get(s->archives->unowned, name) == NULL;
+        json_array_size(list) > 0 && erasure_sets_find(&s->archives->learned.unowned, name) == NULL;
     if (is_any) {
-        add_shared(s, s->archives->unowned, name, list);
+        subject_add_texts(&s->archives->learned.unowned, name, list);
     }
     json_decref(list);
     return is_any;
@@ -129,8 +131,7 @@ static bool add_unowned(struct subject_search *s, const struct erasure_place *pl
 
 /* As in a live item, an id that nobody has does not name another owner. Prepares `rivals` for the
  * next round, and returns whether that is needed. */
-static bool note_unowned(struct subject_search *s, struct subject_archives *a, json_t *record,
-                         json_t *rivals)
+static bool note_unowned(struct subject_search *s, json_t *rivals)
 {
     bool is_any = false;
     DR_EACH_PLACE (place, s->recorded) {
@@ -140,25 +141,24 @@ static bool note_unowned(struct subject_search *s, struct subject_archives *a, j
             subject_put(s, rivals, name, json_object());
         }
     }
-    subject_put(s, record, "unowned", json_incref(a->unowned));
     return is_any;
 }
 
-json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a)
+static void add_learned(struct dr_erasure_record *record, const struct subject_archives *a)
 {
-    json_t *record = subject_ok(s) ? subject_record(s) : NULL;
+    erasure_sets_merge(&record->shared, &a->learned.shared);
+    erasure_sets_merge(&record->reused, &a->learned.reused);
+    erasure_sets_merge(&record->unowned, &a->learned.unowned);
+    erasure_sets_merge(&record->former, &a->learned.former);
+}
+
+struct dr_erasure_record subject_archives_record(struct subject_search *s,
+                                                 struct subject_archives *a)
+{
+    struct dr_erasure_record record =
+        subject_ok(s) ? subject_record(s) : (struct dr_erasure_record){0};
     identify_stores(s, a->databases, s->recorded);
-    const char *name;
-    json_t *values;
-    json_object_foreach(a->shared, name, values)
-    {
-        add_shared(s, json_object_get(record, "shared"), name, values);
-    }
-    if (a->reused != NULL) {
-        subject_put(s, record, "unowned", json_incref(a->unowned));
-        subject_put(s, record, "reused", json_incref(a->reused));
-        subject_put(s, record, "former", json_incref(a->former));
-    }
+    add_learned(&record, a);
     return record;
 }
 
@@ -230,21 +230,25 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
                         dr_wall_ms oldest)
 {
     const char *key = site->table->column[site->table->key.at[0]].name;
-    DR_AUTO(json) json_t *times = json_object();
+    DR_AUTO(sets) struct erasure_sets times = {0};
     for (size_t n = 0; n < json_array_size(site->rows); n++) {
         const json_t *row = json_array_get(site->rows, n);
         const char *id = dr_json_get_text(row, key);
         if (id != NULL && joined_at(site, row) > oldest) {
-            subject_put(s, times, id, json_integer(joined_at(site, row) - 1));
+            erasure_set_put(erasure_sets_open(&times, key), id, strlen(id),
+                            joined_at(site, row) - 1);
         }
     }
-    DR_EACH_PLACE (place, json_object_size(times) > 0 ? s->recorded : NULL) {
+    DR_EACH_PLACE (place, times.first != NULL ? s->recorded : NULL) {
         const char *name = erasure_text(place->gives, key);
         if (name != NULL && strcmp(place->name, site->name) == 0) {
-            subject_put(s, s->archives->former, name, json_incref(times));
+            DR_EACH_MEMBER (id, times.first) {
+                erasure_set_put(erasure_sets_open(&s->archives->learned.former, name), id.text,
+                                id.bytes, id.time);
+            }
         }
     }
-    if (json_object_size(times) > 0) { /* the search may be repeated */
+    if (times.first != NULL) { /* the search may be repeated */
         dr_warnings_add(s->warnings,
                         dr_warn(s->lasting_warnings, DR_WARN_ITEMS_STAY,
                                 "%s: what was archived with the person's id before their %s "
@@ -258,14 +262,10 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
 /* The search has left such a row alone, because its key may be a newcomer's by now. */
 static void doubt_live(struct subject_search *s, const struct dr_recollection *r)
 {
-    const char *name;
-    json_t *keys;
     int64_t op_id = r->doubted_op;
-    json_object_foreach(s->archives->reused, name, keys)
-    {
-        for (size_t i = 0; op_id == 0 && i < json_array_size(keys); i++) {
-            op_id = dr_json_get_integer(json_object_get(r->live, name),
-                                        json_string_value(json_array_get(keys, i)));
+    DR_EACH_SET (keys, &s->archives->learned.reused) {
+        DR_EACH_MEMBER (key, op_id == 0 ? keys : NULL) {
+            op_id = dr_json_get_integer(json_object_get(r->live, keys->name), key.text);
         }
     }
     if (op_id != 0) {
@@ -285,11 +285,7 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
     if (oldest == 0) {
         return;
     }
-    a->shared = json_object();
-    a->reused = json_object();
-    a->unowned = json_object();
-    a->former = json_object();
-    DR_AUTO(json) json_t *record = subject_archives_record(s, a);
+    DR_AUTO(erasure_record) struct dr_erasure_record record = subject_archives_record(s, a);
     const uint64_t live_items = count_items(s);
     struct dr_recollection r = {.leads = json_object(),
                                 .rivals = json_object(),
@@ -297,19 +293,19 @@ static void ask_archives(struct subject_search *s, struct dr_queue *q, struct su
                                 .shared = json_object()};
     s->archived_shared = r.shared;
     subject_record_traces(s);
-    (void)note_unowned(s, a, record, r.rivals);
+    (void)note_unowned(s, r.rivals);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         if (s->site[i]->joined != NULL) {
             note_former(s, s->site[i], oldest);
         }
     }
     /* A shared value may have led to further ones. Each round leaves more out, so this ends. */
-    for (bool is_first = true;
-         subject_ok(s) && (is_first || note_shared(s, a, record) ||
-                           (!r.has_unread && note_unowned(s, a, record, r.rivals)));
+    for (bool is_first = true; subject_ok(s) && (is_first || note_shared(s, a) ||
+                                                 (!r.has_unread && note_unowned(s, r.rivals)));
          is_first = false) {
         json_decref(a->recalled);
-        s->rc = dr_erasure_recollect(q, record, s->recorded, &r, &a->recalled, &s->err);
+        add_learned(&record, a);
+        s->rc = dr_erasure_recollect(q, &record, s->recorded, &r, &a->recalled, &s->err);
         s->recalled = a->recalled;
         if (subject_ok(s) &&
             (!is_first || json_object_size(s->recalled) + json_object_size(r.shared) > 0)) {
@@ -341,7 +337,8 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
 {
     const char *name =
         dr_arena_printf(s->arena, "%s.%s", site->name, subject_key_lookup(site)->term[0].field);
-    DR_AUTO(json) json_t *record = subject_archives_record(s, s->archives);
+    DR_AUTO(erasure_record)
+    struct dr_erasure_record record = subject_archives_record(s, s->archives);
     DR_AUTO(json) json_t *rivals = json_pack("{s:{}}", name), *recalled = NULL;
     DR_AUTO(set) struct dr_set all = *keys;
     json_t *rest = json_object_get(rivals, name);
@@ -350,7 +347,7 @@ static void drop_archived(struct subject_search *s, struct dr_queue *q,
         subject_put(s, rest, dr_set_key(&all, i, NULL), json_true());
     }
     if (subject_have(s, rivals != NULL)) {
-        s->rc = dr_erasure_recollect(q, record, s->recorded, &r, &recalled, &s->err);
+        s->rc = dr_erasure_recollect(q, &record, s->recorded, &r, &recalled, &s->err);
     }
     const json_t *own = json_object_get(recalled, name);
     for (size_t i = 0; i < json_array_size(own); i++) {
@@ -405,10 +402,7 @@ void subject_archives_fini(struct subject_search *s, struct subject_archives *a)
     dr_recall_destroy(a->undoable);
     json_decref(s->archived_shared);
     s->archived_shared = NULL;
-    json_decref(a->shared);
-    json_decref(a->reused);
-    json_decref(a->unowned);
-    json_decref(a->former);
+    dr_erasure_record_fini(&a->learned);
     json_decref(a->recalled);
     dr_str_fini(&s->updated);
     json_decref(a->databases);

@@ -133,6 +133,7 @@ static void release(void *details)
         json_decref(e->step[i].job);
     }
     dr_free(e->step);
+    dr_erasure_record_fini(&e->record);
     subject_search_fini(&e->search);
     dr_subject_map_destroy(e->map);
     json_decref(e->people);

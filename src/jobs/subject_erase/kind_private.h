@@ -40,24 +40,24 @@ struct subject_erasure {
     const struct subject_site *uncounted; /* one whose items could not be counted, or NULL */
     uint64_t overlap;                     /* how often a deleted row is counted by a further site */
     uint64_t cleared;                     /* other rows that lose a reference */
+    struct dr_erasure_record record;      /* for dr_request.erasure */
 };
 
 /* archives.c: what a search has learned from earlier archives. Zeroed, it is empty. */
 struct subject_archives {
-    json_t *databases; /* their ids, by URL */
-    json_t *shared;    /* {IDENTIFIER: [VALUE]}: what was recalled, but live items of others have */
-    json_t *reused;    /* the same, of unique values that were given out again */
-    json_t *unowned;   /* the same, of ids in archived items that no person has */
-    json_t *former;    /* see engine/privacy/erasure/erasure.h */
-    json_t *recalled;  /* for subject_search.recalled */
-    struct dr_recall *undoable; /* the erasures that can still be rolled back */
+    json_t *databases;                /* their ids, by URL */
+    struct dr_erasure_record learned; /* only shared, reused, unowned and former */
+    json_t *recalled;                 /* for subject_search.recalled */
+    struct dr_recall *undoable;       /* the erasures that can still be rolled back */
 };
 /* Runs a search that keeps its connections, and repeats it if archives know more. `q` may be NULL.
  */
 void subject_archives_search(struct subject_search *s, struct dr_queue *q,
                              struct subject_archives *a);
 /* subject_record, with the ids of the databases. */
-json_t *subject_archives_record(struct subject_search *s, struct subject_archives *a);
+struct dr_erasure_record subject_archives_record(struct subject_search *s,
+                                                 struct subject_archives *a);
+void subject_add_texts(struct erasure_sets *sets, const char *name, const json_t *texts);
 void subject_archives_fini(struct subject_search *s, struct subject_archives *a);
 
 /* steps.c: searches, writes the children's jobs, and plans each of them without running it. */

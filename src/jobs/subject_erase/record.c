@@ -9,9 +9,7 @@
 
 struct recorder {
     struct subject_search *search;
-    json_t *identifiers; /* by name: the values as keys */
-    json_t *shared;      /* the same, of values that others have too */
-    json_t *bound;       /* the same by the name of a site, of the identities in its items */
+    struct dr_erasure_record record;
     struct dr_arena *arena;
     struct erasure_fields *gives, *shares; /* for each site */
     struct erasure_names names, paths;     /* of the references in the match at hand */
@@ -43,11 +41,6 @@ static const char *name_identifier(struct recorder *r, const struct subject_site
     return dr_str_text(&r->name);
 }
 
-static json_t *set_of(json_t *sets, const char *name)
-{
-    return subject_member(sets, name, json_object);
-}
-
 /* Adds the values at `path` to the identifier r->name, as they are and in the form of `type`. */
 static void add_values(struct recorder *r, const json_t *items, const char *path,
                        enum dr_subject_type type)
@@ -55,14 +48,14 @@ static void add_values(struct recorder *r, const json_t *items, const char *path
     struct subject_search *s = r->search;
     DR_AUTO(str) struct dr_str form = {0};
     DR_AUTO(json) json_t *texts = json_array();
-    json_t *set = set_of(r->identifiers, dr_str_text(&r->name));
+    struct erasure_set *set = erasure_sets_open(&r->record.identifiers, dr_str_text(&r->name));
     subject_extract(s, items, path, texts);
     for (size_t i = 0; subject_ok(s) && i < json_array_size(texts); i++) {
         dr_str_clear(&form);
         dr_str_add(&form, json_string_value(json_array_get(texts, i)));
-        subject_put(s, set, dr_str_text(&form), json_true());
+        erasure_set_add(set, dr_str_text(&form));
         if (type > DR_SUBJECT_INTEGER && subject_convert(type, &form)) {
-            subject_put(s, set, dr_str_text(&form), json_true());
+            erasure_set_add(set, dr_str_text(&form));
         }
     }
 }
@@ -101,7 +94,7 @@ static void add_reference(struct recorder *r, const struct subject_site *source,
     dr_str_addf(&r->text, "{%s}", name);
     erasure_names_add(r->arena, &r->names, dr_arena_strdup(r->arena, name));
     erasure_names_add(r->arena, &r->paths, path);
-    if (json_object_get(r->identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
+    if (erasure_sets_find(&r->record.identifiers, name) == NULL || type > DR_SUBJECT_INTEGER) {
         DR_AUTO(json) json_t *texts = json_array();
         subject_extract(s, source != NULL ? source->rows : s->people, path, texts);
         subject_add_decoded(s, type <= DR_SUBJECT_INTEGER ? source : NULL, path, texts);
@@ -147,12 +140,18 @@ static void add_together(struct recorder *r, const json_t *items)
     for (size_t i = 0; i < r->names.count; i++) {
         dr_str_addf(&r->name, "%s%s", i > 0 ? "\n" : "", r->names.name[i]);
     }
-    json_t *set = json_object();
+    DR_AUTO(json) json_t *set = json_object();
     for (size_t i = 0; i < json_array_size(items); i++) {
         subject_combine(r->search, json_array_get(items, i), r->paths.name,
                         (uint32_t)r->names.count, set);
     }
-    subject_put(r->search, r->identifiers, dr_str_text(&r->name), set);
+    struct erasure_set *own = erasure_sets_open(&r->record.identifiers, dr_str_text(&r->name));
+    DR_EACH_MEMBER (value, own) {
+        (void)erasure_set_remove(own, value.text);
+    }
+    for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at)) {
+        erasure_set_add(own, json_object_iter_key(at));
+    }
 }
 
 /* The compared columns that a mask names, or else those that can be NULL. */
@@ -273,10 +272,10 @@ static void note_identities(struct recorder *r, const struct subject_site *site,
     subject_extract(r->search, site->rows, t->field, texts);
     for (size_t i = 0; t->type <= DR_SUBJECT_INTEGER && i < json_array_size(texts); i++) {
         const char *text = json_string_value(json_array_get(texts, i));
-        if (json_object_get(json_object_get(r->identifiers, name), text) == NULL) {
-            subject_put(r->search, set_of(r->shared, name), text, json_true());
+        if (!erasure_sets_have(&r->record.identifiers, name, text)) {
+            erasure_set_add(erasure_sets_open(&r->record.shared, name), text);
         } else if (!subject_compares_key(site, l)) {
-            subject_put(r->search, set_of(r->bound, site->name), text, json_true());
+            erasure_set_add(erasure_sets_open(&r->record.bound, site->name), text);
         }
     }
 }
@@ -345,10 +344,10 @@ static void add_creations(struct recorder *r, const struct subject_site *site)
         const json_t *row = json_array_get(site->rows, i);
         if (dr_erasure_add_creation(dr_json_get_text(row, key), dr_json_get_text(row, site->joined),
                                     &r->text)) {
-            subject_put(r->search, set_of(r->bound, site->name), r->text.data, json_true());
+            erasure_set_add(erasure_sets_open(&r->record.bound, site->name), r->text.data);
             dr_str_clear(&r->text);
             dr_str_addf(&r->text, "%s\n", dr_json_get_text(row, key));
-            subject_put(r->search, set_of(r->bound, site->name), r->text.data, json_true());
+            erasure_set_add(erasure_sets_open(&r->record.bound, site->name), r->text.data);
             dr_str_clear(&r->text);
         }
     }
@@ -365,7 +364,7 @@ static void add_row_keys(struct recorder *r, const struct subject_site *site)
             const char *name = t->column[t->key.at[k]].name;
             dr_str_addf(&r->text, "\n%s", dr_json_get_string(json_array_get(site->rows, i), name));
         }
-        subject_put(r->search, set_of(r->identifiers, DR_ERASURE_ROWS), r->text.data, json_true());
+        erasure_set_add(erasure_sets_open(&r->record.identifiers, DR_ERASURE_ROWS), r->text.data);
         dr_str_clear(&r->text);
     }
 }
@@ -447,37 +446,18 @@ static void add_link(struct recorder *r, const struct subject_link *l)
 /* What others have too does not identify anybody. */
 static void drop_shared(struct recorder *r)
 {
-    const char *name, *value;
-    json_t *values, *ignored;
-    void *next;
+    const char *name;
+    json_t *values;
     json_object_foreach(r->search->shared_values, name, values)
     {
-        json_t *own = json_object_get(r->identifiers, name);
-        json_object_foreach_safe(own, next, value, ignored)
-        {
-            if (json_object_get(values, value) != NULL || subject_is_placeholder(value)) {
-                subject_put(r->search, set_of(r->shared, name), value, json_true());
-                (void)json_object_del(own, value);
+        struct erasure_set *own = erasure_sets_find(&r->record.identifiers, name);
+        DR_EACH_MEMBER (value, own) {
+            if (json_object_get(values, value.text) != NULL || subject_is_placeholder(value.text)) {
+                erasure_set_add(erasure_sets_open(&r->record.shared, name), value.text);
+                (void)erasure_set_remove(own, value.text);
             }
         }
     }
-}
-
-static json_t *lists_json(json_t *sets)
-{
-    const char *name, *text;
-    json_t *set, *ignored;
-    json_t *all = json_object();
-    json_object_foreach(sets, name, set)
-    {
-        json_t *list = json_array();
-        json_object_foreach(set, text, ignored)
-        {
-            dr_json_push(&list, json_string_nocheck(text));
-        }
-        dr_json_put(&all, name, list);
-    }
-    return all;
 }
 
 /* Only a row that names the person directly has their address: a guest's comment has another. */
@@ -513,12 +493,10 @@ void subject_record_traces(struct subject_search *s)
     }
 }
 
-json_t *subject_record(struct subject_search *s)
+struct dr_erasure_record subject_record(struct subject_search *s)
 {
     struct recorder r = {.search = s,
-                         .identifiers = json_object(),
-                         .shared = json_object(),
-                         .bound = json_object(),
+                         .record.people = json_array_size(s->people),
                          .arena = s->arena,
                          .gives = dr_arena_alloc(s->arena, s->site_count * sizeof *r.gives),
                          .shares = dr_arena_alloc(s->arena, s->site_count * sizeof *r.shares)};
@@ -539,17 +517,7 @@ json_t *subject_record(struct subject_search *s)
         add_link(&r, s->link[i]);
     }
     drop_shared(&r);
-    json_t *record = !subject_ok(s)
-                         ? NULL
-                         : json_pack("{s:I, s:o, s:o, s:o, s:{}}", "people",
-                                     (json_int_t)json_array_size(s->people), "identifiers",
-                                     lists_json(r.identifiers), "shared", lists_json(r.shared),
-                                     "bound", lists_json(r.bound), "reused");
-    (void)subject_have(s, record != NULL);
-    json_decref(r.identifiers);
-    json_decref(r.shared);
-    json_decref(r.bound);
     dr_str_fini(&r.name);
     dr_str_fini(&r.text);
-    return record;
+    return r.record;
 }

@@ -202,7 +202,8 @@ static void take_found(struct subject_search *s, struct subject_erasure *e, cons
 static void walk_all(struct walk *w, struct dr_request *r)
 {
     struct subject_search *s = w->search;
-    json_decref(subject_record(s));
+    struct dr_erasure_record record = subject_record(s); /* only its places are needed */
+    dr_erasure_record_fini(&record);
     for (size_t i = 0; subject_ok(s) && i < s->map->place_count; i++) {
         for (size_t k = i; s->site[i]->root == s->site[i] && k < s->site_count; k++) {
             if (s->site[k]->root == s->site[i]) {

@@ -9,6 +9,7 @@
 #include "data/warning.h"
 #include "jobs/subject_erase/search_private.h"
 #include "sql/db/sqldb_catalog.h"
+#include "store/description.h"
 
 enum { BLOCK_BYTES = 64 * 1024, SITES_MAX = 10000 };
 
@@ -281,8 +282,9 @@ static void warn_about(struct subject_search *s, const struct subject_site *site
     for (size_t i = 0; i < site->blind_paths->count; i++) {
         subject_items_doubt(s, site, site->place->table,
                             dr_arena_printf(s->arena,
-                                            "points may have values at %s, which could not be "
+                                            "%s may have values at %s, which could not be "
                                             "searched; create a payload index on that path",
+                                            dr_nouns_of(site->place->url)->items,
                                             dr_set_key(site->blind_paths, i, NULL)));
     }
     if (site->near_misses > 0) {

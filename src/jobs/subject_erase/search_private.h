@@ -5,7 +5,7 @@
 
 #include "base/set.h"
 #include "engine/job/sample.h"
-#include "engine/privacy/marks/place.h"
+#include "engine/privacy/marks/record.h"
 #include "engine/privacy/subject/subject.h"
 #include "jobs/subject_erase/selection.h"
 #include "sql/table/table.h"
@@ -457,7 +457,7 @@ void subject_pick_undoable(struct subject_search *s, const struct subject_site *
 const char *subject_record_table(struct subject_search *s, const struct subject_site *site);
 /* What the names of the site's identifiers begin with. */
 const char *subject_record_name(struct subject_search *s, const struct subject_site *site);
-/* Sets s->recorded, and returns the rest of dr_request.erasure. NULL after a failure. */
-json_t *subject_record(struct subject_search *s);
+/* Sets s->recorded, and returns the rest of dr_request.erasure. Release it in any case. */
+struct dr_erasure_record subject_record(struct subject_search *s);
 /* Makes archived rows also give the values that traces.c needs. Such a record is not stored. */
 void subject_record_traces(struct subject_search *s);

@@ -395,7 +395,7 @@ static void doubt_forgotten(struct preparer *p)
     struct subject_search *s = p->search;
     const size_t *own = NULL;
     int64_t checked = -1, doubted = -1;
-    const bool is_id_taken = json_object_size(p->archives.reused) > 0;
+    const bool is_id_taken = p->archives.learned.reused.first != NULL;
     for (size_t i = 0; own == NULL && i < s->site_count; i++) {
         own = s->site[i]->own;
     }
@@ -432,7 +432,7 @@ static void doubt_forgotten(struct preparer *p)
 }
 
 /* An own item is a newcomer's, unless the map leaves it in place and it has the same key. */
-static void note_again(struct subject_search *s, size_t person, json_t *again)
+static void note_again(struct subject_search *s, size_t person, struct erasure_sets *again)
 {
     const char *key = NULL, *name;
     json_t *value;
@@ -447,22 +447,23 @@ static void note_again(struct subject_search *s, size_t person, json_t *again)
     }
     json_object_foreach(json_array_get(s->people, person), name, value)
     {
-        json_t *values = subject_member(again, name, json_array);
+        DR_AUTO(json) json_t *values = json_array();
         if (key == NULL || strcmp(key, name) == 0) {
             subject_extract(s, value, "", values);
         }
+        subject_add_texts(again, name, values);
     }
 }
 
 static void compare_places(struct preparer *p)
 {
     struct subject_search *s = p->search;
-    DR_AUTO(json) json_t *record = NULL;
+    DR_AUTO(erasure_record) struct dr_erasure_record record = {0};
     int64_t compared = 0;
     bool has_all = true;
     for (size_t i = 0; subject_ok(s) && i < json_array_size(s->people); i++) {
         struct history *h = &p->history[i];
-        if (h->is_undoable && record == NULL) {
+        if (h->is_undoable && record.people == 0) {
             record = subject_archives_record(s, &p->archives);
         }
         if (h->is_undoable && h->last_id != compared && subject_ok(s)) {
@@ -476,11 +477,12 @@ static void compare_places(struct preparer *p)
 
 /* A repeated request that changes nothing must not stand in the way of the first one's rollback, so
  * its people are not recorded again, unless older archives need the further places of its map. */
-static json_t *record_new_people(struct preparer *p)
+static struct dr_erasure_record record_new_people(struct preparer *p)
 {
     struct subject_search *s = p->search;
     const json_t *all = s->people;
-    json_t *people = json_array(), *again = json_object();
+    json_t *people = json_array();
+    struct erasure_sets again = {0};
     bool is_idle = true, is_repeat = json_array_size(all) > 0;
     for (size_t i = 0; i < p->erasure->step_count; i++) {
         const struct subject_step *step = &p->erasure->step[i];
@@ -493,19 +495,21 @@ static json_t *record_new_people(struct preparer *p)
         const bool has_more = !is_idle && s->is_found[i];
         const bool is_old = h->is_undoable && !has_more && !h->is_narrower;
         if (h->is_undoable && has_more) {
-            note_again(s, i, again);
+            note_again(s, i, &again);
         }
         subject_push(s, people, is_old ? json_object() : json_incref(json_array_get(all, i)));
         is_repeat = is_repeat && is_old && is_idle;
     }
     s->people = people;
-    json_t *record = subject_archives_record(s, &p->archives);
+    struct dr_erasure_record record = subject_archives_record(s, &p->archives);
     s->people = all;
-    subject_put(s, record, "again", again);
-    subject_put(s, record, "places", erasure_places_json(s->recorded));
+    record.again = again;
+    record.received_at = p->erasure->received_ms;
+    record.places = erasure_places_json(s->recorded);
+    (void)subject_have(s, record.places != NULL);
     if (is_repeat) {
-        (void)json_object_clear(json_object_get(record, "identifiers"));
-        (void)json_object_clear(json_object_get(record, "shared"));
+        erasure_sets_fini(&record.identifiers);
+        erasure_sets_fini(&record.shared);
     }
     json_decref(people);
     return record;
@@ -562,10 +566,8 @@ static void prepare(struct preparer *p, bool has_holds)
         subtract_overlaps(p->erasure);
     }
     if (subject_ok(s)) {
-        p->request->erasure = record_new_people(p);
-    }
-    if (subject_ok(s) && e->received_ms != 0) {
-        subject_put(s, p->request->erasure, "received_ms", json_integer(e->received_ms));
+        e->record = record_new_people(p);
+        p->request->erasure = &e->record;
     }
 }
 

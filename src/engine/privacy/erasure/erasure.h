@@ -8,24 +8,7 @@
  *
  * A kind makes its operation an erasure by setting request->erasure before the plan. The record is
  * then stored in the transaction of the operation. That operation and its children are *private*
- * (engine/secrecy/secrecy.h). The JSON, which is never stored as it is:
- *
- *   {"people": 1, "received_ms": 1700000000000,                            received_ms is optional
- *    "identifiers": {"email": ["ann@example.com"], "users.id": ["42"]},    strings or integers
- *    "shared": {"users.avatar": ["default.png"]},                          optional
- *    "places": [...]}                                                      see marks/place.h
- *
- * - shared: values that somebody else has too. Archives never make them identifiers.
- * - reused: like `shared`, for unique values of archived items that another's live item has now.
- * - bound: like `shared`, but by the name of a place: the identities in the people's live items.
- *   They do not claim an item of that place with another key.
- * - again: like `shared`, the identities of people whose earlier erasure this one completes.
- * - unowned: like `shared`, ids in archived items that no live or archived person has.
- * - former: {IDENTIFIER: {VALUE: TIME}}, until when a key was not the person's.
- * - `bound` also has what dr_erasure_add_creation gives, "KEY\n", and lasting.c's tokens.
- *
- * Values are the texts of archive/rows/cell.h. An ObjectId is its 24 digits, and a UUID has
- * hyphens. */
+ * (engine/secrecy/secrecy.h). marks/record.h describes its content. */
 #pragma once
 
 #include "engine/privacy/marks/record.h"
@@ -61,10 +44,11 @@ struct dr_recollection {
     bool has_replaced;  /* an item that was masked or has come back is not theirs by its creation */
     bool has_unread;    /* an archive could not be read */
 };
-/* Follows the people of that JSON through the archives, and stores nothing. *out has the
+/* Follows the people of that record through the archives, and stores nothing. *out has the
  * identifiers that only archives know, as {IDENTIFIER: [VALUE]}; release it also after a failure.
  */
-DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+DR_MUST enum dr_code dr_erasure_recollect(struct dr_queue *q,
+                                          const struct dr_erasure_record *erasure,
                                           struct erasure_place *places, struct dr_recollection *r,
                                           json_t **out, struct dr_err *err);
 /* Takes people off the record whose own items are back. `restored` selects those items in the

@@ -54,8 +54,8 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
         return false;
     }
     (void)erasure_hash(m->stored.key, dr_str_text(&key), key.len, hash);
-    if (erasure_sets_time(m->sets, name, hash) < item->at ||
-        erasure_sets_time(m->former, name, hash) >= item->at) {
+    if (erasure_sets_time(&m->sets, name, hash) < item->at ||
+        erasure_sets_time(&m->former, name, hash) >= item->at) {
         return false;
     }
     if (column == NULL) {
@@ -66,12 +66,17 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
            dr_erasure_add_creation(key.data, time.data, out);
 }
 
-static json_t *find_bound(const struct erasure_marks *m, const struct erasure_place *place,
-                          const struct dr_str *text)
+#define UNBOUND INT64_MAX
+
+/* Returns the text's time in `bound`, or UNBOUND. */
+static dr_wall_ms find_bound(const struct erasure_marks *m, const struct erasure_place *place,
+                             const struct dr_str *text)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    return json_object_get(json_object_get(m->bound, place->name),
-                           erasure_hash(m->stored.key, text->data, text->len, hash));
+    (void)erasure_hash(m->stored.key, text->data, text->len, hash);
+    return erasure_sets_have(&m->bound, place->name, hash)
+               ? erasure_sets_time(&m->bound, place->name, hash)
+               : UNBOUND;
 }
 
 static bool is_same_row(struct erasure_item *item, const struct erasure_marks *m,
@@ -79,7 +84,7 @@ static bool is_same_row(struct erasure_item *item, const struct erasure_marks *m
 {
     DR_AUTO(str) struct dr_str token = {0};
     return place->is_key_final ||
-           (add_token(item, m, place, &token) && find_bound(m, place, &token) != NULL);
+           (add_token(item, m, place, &token) && find_bound(m, place, &token) != UNBOUND);
 }
 
 /* Leaves the key and the line break, which say in `bound` that the person's time is known. */
@@ -95,9 +100,9 @@ bool erasure_item_is_replaced(struct erasure_item *item, const struct erasure_ma
         const char *column = place->created;
         DR_AUTO(str) struct dr_str token = {0};
         if (column != NULL && add_token(item, m, place, &token)) {
-            const bool is_known = find_bound(m, place, &token) != NULL;
+            const bool is_known = find_bound(m, place, &token) != UNBOUND;
             drop_time(&token);
-            return !is_known && find_bound(m, place, &token) != NULL &&
+            return !is_known && find_bound(m, place, &token) != UNBOUND &&
                    !erasure_row_is_masked(item->row, column);
         }
     }
@@ -112,8 +117,7 @@ bool erasure_item_continues(struct erasure_item *item, const struct erasure_mark
         return false;
     }
     dr_str_add(&token, LASTED);
-    const json_t *since = find_bound(m, place, &token);
-    return since != NULL && json_integer_value(since) < item->at;
+    return find_bound(m, place, &token) < item->at;
 }
 
 enum dr_code erasure_returns_read(struct erasure_returns *r, struct dr_err *err)
@@ -163,8 +167,8 @@ static bool has_row(const struct erasure_marks *m, const struct dr_str *name, dr
 {
     char hash[DR_KEYED_HASH_BYTES];
     (void)erasure_hash(m->stored.key, name->data, name->len, hash);
-    const dr_wall_ms seen = erasure_sets_time(m->seen, DR_ERASURE_ROWS, hash);
-    return erasure_sets_time(m->sets, DR_ERASURE_ROWS, hash) >= at && (seen == 0 || seen >= at);
+    const dr_wall_ms seen = erasure_sets_time(&m->seen, DR_ERASURE_ROWS, hash);
+    return erasure_sets_time(&m->sets, DR_ERASURE_ROWS, hash) >= at && (seen == 0 || seen >= at);
 }
 
 enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_item *item,
@@ -190,12 +194,11 @@ enum dr_code erasure_item_has_lasted(struct erasure_returns *r, struct erasure_i
 static void add_bound(struct erasure_item *item, struct erasure_marks *m,
                       const struct erasure_place *place, const struct dr_str *text)
 {
-    json_t *known = find_bound(m, place, text);
-    if (known == NULL && text->len <= ERASURE_VALUE_BYTES_MAX) {
-        erasure_sets_add(m->bound, place->name, m->stored.key, text->data, text->len, item->at);
-        m->added++;
-    } else if (json_integer_value(known) > item->at) {
-        (void)json_integer_set(known, item->at);
+    char hash[DR_KEYED_HASH_BYTES];
+    if (find_bound(m, place, text) > item->at && text->len <= ERASURE_VALUE_BYTES_MAX) {
+        (void)erasure_set_remove(erasure_sets_find(&m->bound, place->name),
+                                 erasure_hash(m->stored.key, text->data, text->len, hash));
+        erasure_sets_add(&m->bound, place->name, m->stored.key, text->data, text->len, item->at);
         m->added++;
     }
 }

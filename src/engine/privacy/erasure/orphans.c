@@ -185,7 +185,7 @@ bool erasure_is_only_changed(struct erasure_item *item, const struct erasure_mar
 struct gift {
     struct erasure_item *item;
     const struct erasure_marks *marks;
-    json_t *sets;
+    struct erasure_sets *sets;
     json_t *values; /* the item's, by their identifiers */
     const char *name;
     dr_wall_ms time;
@@ -220,7 +220,7 @@ static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const 
         DR_EACH_FIELD (f, gives_values(place, item->row->table) ? place->gives : NULL) {
             g.name = f->text;
             const bool is_single = is_unique(place, f->path, line, true);
-            g.sets = is_single || is_key(place, f->path, line, true) ? m->sets : m->shared;
+            g.sets = is_single || is_key(place, f->path, line, true) ? &m->sets : &m->shared;
             g.time = is_key_free && !is_single ? KEY_IS_FREE : MAY_BE_TAKEN;
             (void)erasure_item_values(item, f->path, take_gift, &g);
             if (is_key(place, f->path, line, false) || is_unique(place, f->path, line, false)) {
@@ -229,7 +229,7 @@ static void add_gifts(struct erasure_marks *m, struct erasure_item *item, const 
         }
     }
     g.time = MAY_BE_TAKEN;
-    g.sets = m->sets;
+    g.sets = &m->sets;
     DR_EACH_PLACE (place, m->places) {
         DR_AUTO(str) struct dr_str names = {0};
         DR_AUTO(str) struct dr_str all = {0};
@@ -270,7 +270,7 @@ static enum dr_code mark_part(struct dr_queue *q, struct erasure_marks *m, const
     struct dr_op part;
     bool is_nearby = false, is_source = false;
     erasure_named_add_lost(named, lost, "fate", dr_fate_name(fate));
-    if (json_object_size(named) + json_object_size(m->sets) == 0) {
+    if (json_object_size(named) == 0 && m->sets.first == NULL) {
         return DR_OK;
     }
     DR_TRY(dr_queue_op(q, dr_json_get_integer(lost, "op"), &part, err));
@@ -309,19 +309,13 @@ static enum dr_code find_by_fate(const struct dr_step_env *env, const struct dr_
                                  enum dr_fate fate, struct dr_err *err)
 {
     struct dr_rows *rows = NULL;
-    const char *name = NULL;
-    json_t *sets = NULL;
     bool is_nearby = false;
     m->is_folded = true;
-    (void)json_object_clear(m->sets);
-    json_object_foreach(m->others, name, sets)
-    {
-        (void)json_object_clear(sets);
-    }
+    erasure_marks_clear(m);
     for (size_t i = 0; i < json_array_size(env->undo->lost); i++) {
         DR_TRY(mark_part(env->queue, m, json_array_get(env->undo->lost, i), fate, err));
     }
-    if (json_object_size(m->sets) == 0) {
+    if (m->sets.first == NULL) {
         return DR_OK;
     }
     DR_TRY(erasure_marks_aim_at(m, env->queue, part, &is_nearby, err));

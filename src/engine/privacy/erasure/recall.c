@@ -15,9 +15,9 @@ struct dr_recall {
     uint64_t erasures;
     struct erasure_listing spared; /* items of new people */
     json_t *found;                 /* by their text: {IDENTIFIER: VALUE} */
-    /* Of the current table, as {IDENTIFIER: {VALUE: true}}. */
-    json_t *taken;     /* by new people */
-    json_t *confirmed; /* by an item of the erased person */
+    /* Values of the current table, by identifier. */
+    struct erasure_sets taken;     /* by new people */
+    struct erasure_sets confirmed; /* by an item of the erased person */
 };
 
 static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr_err *err)
@@ -34,11 +34,7 @@ enum dr_code dr_recall_create(struct dr_queue *q, dr_wall_ms since, struct dr_re
                               struct dr_err *err)
 {
     struct dr_recall *r = *out = dr_malloc(sizeof *r);
-    *r = (struct dr_recall){.queue = q,
-                            .since = since,
-                            .found = json_object(),
-                            .taken = json_object(),
-                            .confirmed = json_object()};
+    *r = (struct dr_recall){.queue = q, .since = since, .found = json_object()};
     DR_TRY(dr_erasure_trace(q, err));
     return dr_queue_each_erasure(q, since, add_erasure, r, err);
 }
@@ -49,8 +45,8 @@ void dr_recall_destroy(struct dr_recall *r)
         erasure_marks_destroy(r->list);
         dr_str_fini(&r->spared.first);
         json_decref(r->found);
-        json_decref(r->taken);
-        json_decref(r->confirmed);
+        erasure_sets_fini(&r->taken);
+        erasure_sets_fini(&r->confirmed);
         dr_free(r);
     }
 }
@@ -108,7 +104,7 @@ static bool has_values(const struct erasure_marks *m, json_t *values)
     {
         char hash[DR_KEYED_HASH_BYTES];
         erasure_hash(m->stored.key, json_string_value(value), json_string_length(value), hash);
-        if (!erasure_sets_have(m->sets, name, hash)) {
+        if (!erasure_sets_have(&m->sets, name, hash)) {
             return false;
         }
     }
@@ -127,17 +123,13 @@ static bool collects(const struct erasure_marks *m, json_t *key)
     return does;
 }
 
-static void note_values(json_t *sets, json_t *values)
+static void note_values(struct erasure_sets *sets, json_t *values)
 {
     const char *name = NULL;
     json_t *value = NULL;
     json_object_foreach(values, name, value)
     {
-        if (json_object_get(sets, name) == NULL) {
-            (void)json_object_set_new(sets, name, json_object());
-        }
-        (void)json_object_set_new_nocheck(json_object_get(sets, name), json_string_value(value),
-                                          json_true());
+        erasure_set_add(erasure_sets_open(sets, name), json_string_value(value));
     }
 }
 
@@ -167,12 +159,12 @@ static bool judge_fit(struct dr_recall *r, const struct dr_recall_place *place,
         }
         if (item->is_successor || item->is_unconfirmed ||
             (place->starts_at_identity && !has_values(m, key) && collects(m, key))) {
-            note_values(r->taken, item->fitting);
+            note_values(&r->taken, item->fitting);
             *is_spared_out = true;
             continue;
         }
         is_theirs = true;
-        note_values(r->confirmed, item->fitting);
+        note_values(&r->confirmed, item->fitting);
         if (way->action != ERASURE_KEEP) {
             note_found(r, item->fitting);
         }
@@ -196,7 +188,7 @@ enum dr_code dr_recall_offer(struct dr_recall *r, const struct dr_recall_place *
                                              erasure_item_names_other(&item, m, first))));
     }
     if (is_theirs || is_new) {
-        note_values(is_theirs ? r->confirmed : r->taken, key);
+        note_values(is_theirs ? &r->confirmed : &r->taken, key);
     }
     if (!is_theirs && (is_new || is_spared)) {
         const json_t *value =
@@ -213,8 +205,8 @@ static void forget_value(struct dr_recall *r, const char *name, const char *valu
     json_t *fitting = NULL;
     void *next = NULL;
     for (struct erasure_marks *m = r->list; m != NULL; m = m->next) {
-        (void)json_object_del(json_object_get(m->sets, name),
-                              erasure_hash(m->stored.key, value, strlen(value), hash));
+        (void)erasure_set_remove(erasure_sets_find(&m->sets, name),
+                                 erasure_hash(m->stored.key, value, strlen(value), hash));
     }
     json_object_foreach_safe(r->found, next, id, fitting)
     {
@@ -227,20 +219,15 @@ static void forget_value(struct dr_recall *r, const char *name, const char *valu
 
 void dr_recall_end_place(struct dr_recall *r)
 {
-    const char *name = NULL;
-    json_t *values = NULL;
-    json_object_foreach(r->taken, name, values)
-    {
-        const json_t *confirmed = json_object_get(r->confirmed, name);
-        for (void *at = json_object_iter(values); at != NULL;
-             at = json_object_iter_next(values, at)) {
-            if (json_object_get(confirmed, json_object_iter_key(at)) == NULL) {
-                forget_value(r, name, json_object_iter_key(at));
+    DR_EACH_SET (set, &r->taken) {
+        DR_EACH_MEMBER (value, set) {
+            if (!erasure_sets_have(&r->confirmed, set->name, value.text)) {
+                forget_value(r, set->name, value.text);
             }
         }
     }
-    (void)json_object_clear(r->taken);
-    (void)json_object_clear(r->confirmed);
+    erasure_sets_fini(&r->taken);
+    erasure_sets_fini(&r->confirmed);
 }
 
 json_t *dr_recall_result(const struct dr_recall *r)
@@ -302,14 +289,13 @@ static void pick_from(const struct erasure_marks *m, const char *name, bool is_s
                       json_t *values, json_t *picked)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const json_t *set = json_object_get(is_shared ? m->shared : m->sets, name);
+    const struct erasure_set *set = erasure_sets_find(is_shared ? &m->shared : &m->sets, name);
     const char *value = NULL;
     json_t *ignored = NULL;
     json_object_foreach(set != NULL ? values : NULL, value, ignored)
     {
-        const json_t *at =
-            json_object_get(set, erasure_hash(m->stored.key, value, strlen(value), hash));
-        if (at != NULL && (!is_shared || json_integer_value(at) == 0)) {
+        if (erasure_set_has(set, erasure_hash(m->stored.key, value, strlen(value), hash)) &&
+            (!is_shared || erasure_sets_time(&m->shared, name, hash) == 0)) {
             (void)json_object_set_nocheck(picked, value, json_true());
         }
     }

@@ -70,8 +70,8 @@ static enum dr_code mark_people(struct dr_queue *q, const struct dr_erasure *e,
     DR_TRY(erasure_marks_add(q, e, false, &record, err));
     DR_TRY(erasure_marks_add(q, e, false, &found, err));
     DR_TRY(erasure_marks_aim_at(record, q, part, &is_nearby, err));
-    (void)json_object_clear(found->sets);
-    (void)json_object_clear(found->bound);
+    erasure_sets_fini(&found->sets);
+    erasure_sets_fini(&found->bound);
     found->stored.record.op_id = 0; /* so that the other people of the list count as owners */
     DR_TRY(find_people(record, rows, conflicts, wants_stranded, found, err));
     if (found->added == 0) {
@@ -108,28 +108,20 @@ enum dr_code erasure_add_stranded(struct dr_queue *q, const struct dr_erasure *e
 }
 
 /* A write is dropped if another was faster, so only the next call can set *is_done_out. */
-static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e, json_t *sets,
-                             bool *is_done_out, struct dr_err *err)
+static enum dr_code take_off(struct dr_queue *q, const struct dr_erasure *e,
+                             const struct erasure_sets *sets, bool *is_done_out, struct dr_err *err)
 {
     DR_AUTO(marks) struct erasure_marks *m = NULL;
-    const char *name = NULL;
-    json_t *set = NULL;
     *is_done_out = true;
     DR_TRY(erasure_marks_add(q, e, false, &m, err));
-    json_object_foreach(sets, name, set)
-    {
-        const size_t before = json_object_size(json_object_get(m->sets, name));
-        erasure_sets_remove(m->sets, name, set);
-        for (void *at = json_object_iter(set); at != NULL; at = json_object_iter_next(set, at)) {
-            (void)json_integer_set(json_object_iter_value(at), ERASURE_RESTORED);
+    DR_EACH_SET (set, sets) {
+        DR_EACH_MEMBER (hash, set) {
+            *is_done_out &= !erasure_set_remove(erasure_sets_find(&m->sets, set->name), hash.text);
+            erasure_set_put(erasure_sets_open(&m->shared, set->name), hash.text, hash.bytes,
+                            ERASURE_RESTORED);
         }
-        *is_done_out &= json_object_size(json_object_get(m->sets, name)) == before;
     }
-    if (*is_done_out) {
-        return DR_OK;
-    }
-    erasure_sets_merge(m->shared, sets);
-    return erasure_marks_store(q, m, e->is_traced, err);
+    return *is_done_out ? DR_OK : erasure_marks_store(q, m, e->is_traced, err);
 }
 
 enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, int64_t restore_id,
@@ -143,7 +135,7 @@ enum dr_code dr_erasure_release(struct dr_queue *q, const struct dr_op *part, in
     DR_TRY(dr_conflicts_each(q, restore_id, take_conflict, conflicts, err));
     DR_TRY(mark_people(q, &e, part, restored, conflicts, false, &back, err));
     for (int i = 0; back != NULL && !is_done; i++) {
-        DR_TRY(i < TRIES_MAX ? take_off(q, &e, back->sets, &is_done, err)
+        DR_TRY(i < TRIES_MAX ? take_off(q, &e, &back->sets, &is_done, err)
                              : dr_fail(err, DR_BUSY, "the record of the erasure keeps changing"));
     }
     return DR_OK;

@@ -71,7 +71,7 @@ static enum dr_code add_erasure(void *arg, const struct dr_erasure *e, struct dr
 
 static bool is_erased_again(const struct erasure_marks *own, const struct erasure_marks *list)
 {
-    while (list != NULL && !erasure_marks_agree(list, list->sets, own)) {
+    while (list != NULL && !erasure_marks_agree(list, &list->sets, own)) {
         list = list->next;
     }
     return list != NULL;
@@ -80,15 +80,10 @@ static bool is_erased_again(const struct erasure_marks *own, const struct erasur
 /* For a person whom a restore has brought back, the erasure's archive is just an older one. */
 static void forget_restored(struct erasure_marks *own)
 {
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *at = NULL;
-    void *next = NULL;
-    json_object_foreach(own->shared, name, set)
-    {
-        json_object_foreach_safe(set, next, hash, at)
-        {
-            if (json_integer_value(at) == ERASURE_RESTORED) {
-                (void)json_object_del(set, hash);
+    DR_EACH_SET (set, &own->shared) {
+        DR_EACH_MEMBER (hash, set) {
+            if (hash.time == ERASURE_RESTORED) {
+                (void)erasure_set_remove(set, hash.text);
             }
         }
     }
@@ -102,8 +97,6 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
     DR_AUTO(marks) struct erasure_marks *own = NULL;
     struct dr_op op;
     uint64_t held = 0;
-    const char *name = NULL;
-    json_t *set = NULL;
     DR_TRY(dr_queue_op(s->queue, s->own.op_id, &op, err));
     DR_TRY(erasure_marks_add(s->queue, &s->own, false, &own, err));
     DR_TRY(dr_queue_held(s->queue, op.id, &held, err));
@@ -115,19 +108,18 @@ static enum dr_code spare_own_people(struct sieve *s, struct dr_err *err)
         op.count[DR_S_CREATED] + op.count[DR_S_CANCELLED] > 0) {
         return DR_OK; /* its map may have been wrong, and have taken others' items */
     }
-    DR_AUTO(json) json_t *all = json_object();
+    DR_AUTO(sets) struct erasure_sets all = {0};
     forget_restored(own);
-    erasure_sets_merge(all, own->sets);
-    erasure_sets_merge(all, own->shared);
+    erasure_sets_merge(&all, &own->sets);
+    erasure_sets_merge(&all, &own->shared);
     for (struct erasure_marks *m = s->list; m != NULL; m = m->next) {
-        if (m->stored.record.is_closing && erasure_marks_agree(m, m->again, own)) {
+        if (m->stored.record.is_closing && erasure_marks_agree(m, &m->again, own)) {
             continue;
         }
-        json_object_foreach(all, name, set)
-        {
-            erasure_sets_remove(m->sets, name, set);
+        DR_EACH_SET (set, &all) {
+            erasure_sets_remove(&m->sets, set);
         }
-        erasure_sets_merge(m->shared, all);
+        erasure_sets_merge(&m->shared, &all);
     }
     return DR_OK;
 }

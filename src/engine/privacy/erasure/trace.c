@@ -98,15 +98,15 @@ static bool take_key(void *arg, const char *value, size_t bytes)
     struct erasure_marks *m = g->marks;
     char hash[DR_KEYED_HASH_BYTES];
     const dr_wall_ms seen =
-        erasure_sets_time(m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
-    json_t *sets = seen != 0 && seen < g->at ? m->reused : m->former;
+        erasure_sets_time(&m->seen, g->name, erasure_hash(m->stored.key, value, bytes, hash));
+    struct erasure_sets *sets = seen != 0 && seen < g->at ? &m->reused : &m->former;
     const json_t *op = json_object_getn(json_object_get(g->live, g->name), value, bytes);
     const bool is_key = strchr(g->name, '.') != NULL; /* no row continues an identity */
-    if (*g->doubted_op == 0 && sets == m->reused && is_key) {
+    if (*g->doubted_op == 0 && sets == &m->reused && is_key) {
         *g->doubted_op = json_integer_value(op);
     }
     (void)json_object_deln(json_object_get(g->rivals, g->name), value, bytes);
-    if (erasure_sets_time(m->sets, g->name, hash) >= g->at &&
+    if (erasure_sets_time(&m->sets, g->name, hash) >= g->at &&
         erasure_sets_time(sets, g->name, hash) < g->at) {
         erasure_sets_add(sets, g->name, m->stored.key, value, bytes, g->at);
         m->added++;
@@ -119,16 +119,16 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     struct erasure_marks *m = g->marks;
     char hash[DR_KEYED_HASH_BYTES];
     const bool is_known =
-        erasure_sets_have(m->sets, name, erasure_hash(m->stored.key, value, bytes, hash));
-    const dr_wall_ms seen = erasure_sets_time(m->seen, name, hash);
+        erasure_sets_have(&m->sets, name, erasure_hash(m->stored.key, value, bytes, hash));
+    const dr_wall_ms seen = erasure_sets_time(&m->seen, name, hash);
     const bool is_news =
         g->pass == PASS_OTHERS ? is_known : !is_known || (seen != 0 && seen < g->at);
     if (!is_news || bytes == 0 || bytes > ERASURE_VALUE_BYTES_MAX ||
-        erasure_sets_have(m->shared, name, hash)) {
+        erasure_sets_have(&m->shared, name, hash)) {
         return;
     }
     m->added++;
-    erasure_sets_add(g->pass == PASS_OWN ? m->seen : m->shared, name, m->stored.key, value, bytes,
+    erasure_sets_add(g->pass == PASS_OWN ? &m->seen : &m->shared, name, m->stored.key, value, bytes,
                      g->at);
     if (g->pass == PASS_OTHERS && g->shared != NULL) {
         json_t *set = json_object_get(g->shared, name);
@@ -139,11 +139,11 @@ static void add_value(struct gift *g, const char *name, const char *value, size_
     if (is_known) {
         return;
     }
-    erasure_sets_add(m->sets, name, m->stored.key, value, bytes, m->until);
+    erasure_sets_add(&m->sets, name, m->stored.key, value, bytes, m->until);
     if (g->place != NULL && strchr(name, '.') == NULL) {
-        erasure_sets_add(m->bound, g->place, m->stored.key, value, bytes, 0);
+        erasure_sets_add(&m->bound, g->place, m->stored.key, value, bytes, 0);
     }
-    if (erasure_sets_have(m->reused, name, hash)) { /* live items may be the next owner's */
+    if (erasure_sets_have(&m->reused, name, hash)) { /* live items may be the next owner's */
         return;
     }
     if (g->plain != NULL && json_object_get(g->plain, name) == NULL) {
@@ -186,7 +186,7 @@ static void note_live(struct gift *g, const char *name, int64_t op_id)
         return;
     }
     (void)erasure_hash(g->marks->stored.key, key, strlen(key), hash);
-    if (erasure_sets_time(g->marks->seen, name, hash) <= g->at) {
+    if (erasure_sets_time(&g->marks->seen, name, hash) <= g->at) {
         DR_AUTO(json) json_t *more = json_pack("{s:{s:I}}", name, key, (json_int_t)op_id);
         (void)json_object_update_recursive(g->live, more);
     }
@@ -484,7 +484,7 @@ static enum dr_code trace(struct tracing *t, struct dr_err *err)
     return DR_OK;
 }
 
-enum dr_code dr_erasure_recollect(struct dr_queue *q, const json_t *erasure,
+enum dr_code dr_erasure_recollect(struct dr_queue *q, const struct dr_erasure_record *erasure,
                                   struct erasure_place *places, struct dr_recollection *r,
                                   json_t **out, struct dr_err *err)
 {

@@ -13,7 +13,7 @@
 
 enum { UUID_TEXT_BYTES = 36 };
 
-enum { DIGITS = DR_KEYED_HASH_BYTES - 1, NUMBER_BYTES = 24, MONTHS = 12, FEBRUARY = 1 };
+enum { DIGITS = DR_KEYED_HASH_BYTES - 1, MONTHS = 12, FEBRUARY = 1 };
 
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES])
 {
@@ -38,60 +38,23 @@ size_t erasure_fold(const char *value, size_t bytes, char *out)
     return length;
 }
 
-static void add_hash(json_t *sets, const char *name, const char *hash, dr_wall_ms until)
-{
-    if (json_object_get(sets, name) == NULL) {
-        (void)json_object_set_new_nocheck(sets, name, json_object());
-    }
-    json_t *set = json_object_get(sets, name);
-    const json_t *known = json_object_get(set, hash);
-    if (known == NULL || json_integer_value(known) < until) {
-        (void)json_object_set_new_nocheck(set, hash, json_integer(until));
-    }
-}
-
-void erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
-                      size_t bytes, dr_wall_ms until)
+void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *key,
+                      const char *value, size_t bytes, dr_wall_ms until)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    if (bytes > 0 && bytes <= ERASURE_VALUE_BYTES_MAX) {
-        add_hash(sets, name, erasure_hash(key, value, bytes, hash), until);
-    }
-}
-
-void erasure_sets_merge(json_t *sets, json_t *more)
-{
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *until = NULL;
-    json_object_foreach(more, name, set)
-    {
-        json_object_foreach(set, hash, until)
-        {
-            add_hash(sets, name, hash, json_integer_value(until));
-        }
-    }
-}
-
-void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes)
-{
-    const char *hash = NULL;
-    json_t *ignored = NULL;
-    json_object_foreach(hashes, hash, ignored)
-    {
-        (void)json_object_del(json_object_get(sets, name), hash);
+    if (name != NULL && bytes > 0 && bytes <= ERASURE_VALUE_BYTES_MAX) {
+        erasure_set_put(erasure_sets_open(sets, name), erasure_hash(key, value, bytes, hash),
+                        DIGITS, until);
     }
 }
 
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const char *name = NULL;
-    json_t *set = NULL;
     for (const struct erasure_marks *m = list; m != NULL; m = m->next) {
         (void)erasure_hash(m->stored.key, value, bytes, hash);
-        json_object_foreach(m->sets, name, set)
-        {
-            if (json_object_get(set, hash) != NULL) {
+        DR_EACH_SET (set, &m->sets) {
+            if (erasure_set_has(set, hash)) {
                 return true;
             }
         }
@@ -101,88 +64,118 @@ bool erasure_marks_have(const struct erasure_marks *list, const char *value, siz
 
 /* ---- storing ---- */
 
+/* The members of ERASURE_OTHERS. */
+static const struct {
+    const char *name;
+    size_t offset;
+} parts[] = {
+    {"former", offsetof(struct erasure_marks, former)},
+    {"seen", offsetof(struct erasure_marks, seen)},
+    {"reused", offsetof(struct erasure_marks, reused)},
+    {"shared", offsetof(struct erasure_marks, shared)},
+    {"bound", offsetof(struct erasure_marks, bound)},
+    {"again", offsetof(struct erasure_marks, again)},
+    {"unowned", offsetof(struct erasure_marks, unowned)},
+};
+enum { PARTS = sizeof parts / sizeof parts[0] };
+
+static struct erasure_sets *part_of(const struct erasure_marks *m, size_t i)
+{
+    return (struct erasure_sets *)((const char *)m + parts[i].offset);
+}
+
+/* {IDENTIFIER: {HASH: TIME}} */
+static json_t *times_json(const struct erasure_sets *sets)
+{
+    json_t *all = json_object();
+    DR_EACH_SET (set, sets) {
+        json_t *times = json_object();
+        DR_EACH_MEMBER (hash, set) {
+            dr_json_put(&times, hash.text, json_integer(hash.time));
+        }
+        dr_json_put(&all, set->name, times);
+    }
+    return all;
+}
+
 /* {IDENTIFIER: its hashes, one after the other}, and ERASURE_OTHERS. NULL if a text is not UTF-8.
  */
-static char *sets_text(const json_t *sets, json_t *others)
+static char *sets_text(const struct erasure_sets *sets, json_t *others)
 {
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *until = NULL;
+    const char *name = NULL;
+    json_t *part = NULL;
     DR_AUTO(json) json_t *packed = json_object();
     DR_AUTO(str) struct dr_str all = {0};
-    json_object_foreach((json_t *)sets, name, set)
-    {
+    DR_EACH_SET (set, sets) {
         dr_str_clear(&all);
-        json_object_foreach(set, hash, until)
-        {
-            dr_str_add(&all, hash);
+        DR_EACH_MEMBER (hash, set) {
+            dr_str_add(&all, hash.text);
         }
-        dr_json_put(&packed, name, json_string(dr_str_text(&all)));
+        dr_json_put(&packed, set->name, json_string(dr_str_text(&all)));
     }
-    json_object_foreach(others, name, set)
+    json_object_foreach(others, name, part)
     {
-        if (json_object_size(set) > 0) {
+        if (json_object_size(part) > 0) {
             dr_json_put(&packed, ERASURE_OTHERS, json_incref(others));
         }
     }
-    return packed == NULL ? NULL : dr_json_text(packed);
+    return packed == NULL || others == NULL ? NULL : dr_json_text(packed);
 }
 
 enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m, bool is_traced,
                                  struct dr_err *err)
 {
-    DR_AUTO(free) char *text = sets_text(m->sets, m->others);
+    DR_AUTO(json) json_t *others = json_object();
+    for (size_t i = 0; i < PARTS; i++) {
+        dr_json_put(&others, parts[i].name, times_json(part_of(m, i)));
+    }
+    DR_AUTO(free) char *text = sets_text(&m->sets, others);
     if (text == NULL) {
         return dr_fail_text(err);
     }
     return dr_queue_trace_erasure(q, m->stored.record.id, m->stored.hashes, text, is_traced, err);
 }
 
-static void hash_values(const json_t *identifiers, const char *key, json_t *sets)
+static struct erasure_sets hash_values(const struct erasure_sets *values, const char *key)
 {
-    const char *name = NULL;
-    json_t *values = NULL;
-    json_object_foreach((json_t *)identifiers, name, values)
-    {
-        for (size_t i = 0; i < json_array_size(values); i++) {
-            char number[NUMBER_BYTES];
-            const json_t *value = json_array_get(values, i);
-            (void)snprintf(number, sizeof number, "%lld", (long long)json_integer_value(value));
-            const char *text = json_is_integer(value) ? number : json_string_value(value);
-            const size_t bytes = text == number ? strlen(number) : json_string_length(value);
-            erasure_sets_add(sets, name, key, text, bytes, 0);
+    struct erasure_sets hashes = {0};
+    DR_EACH_SET (set, values) {
+        DR_EACH_MEMBER (value, set) {
+            erasure_sets_add(&hashes, set->name, key, value.text, value.bytes, value.time);
         }
     }
+    return hashes;
 }
 
-static json_t *hash_times(json_t *times, const char *key)
+static json_t *hash_part(const struct erasure_sets *values, const char *key)
 {
-    const char *name = NULL, *value = NULL;
-    json_t *sets = json_object(), *set = NULL, *at = NULL;
-    json_object_foreach(times, name, set)
-    {
-        json_object_foreach(set, value, at)
-        {
-            erasure_sets_add(sets, name, key, value, strlen(value), json_integer_value(at));
-        }
-    }
-    return sets;
+    DR_AUTO(sets) struct erasure_sets hashes = hash_values(values, key);
+    return times_json(&hashes);
 }
 
-static char *hash_identifiers(const json_t *erasure, const char *key)
+static char *hash_identifiers(const struct dr_erasure_record *r, const char *key)
 {
-    const char *name = NULL;
-    DR_AUTO(json) json_t *sets = json_object();
-    json_t *part = NULL;
+    DR_AUTO(sets) struct erasure_sets sets = hash_values(&r->identifiers, key);
     DR_AUTO(json)
-    json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "shared", "reused", "bound",
-                               "again", "unowned");
-    hash_values(json_object_get(erasure, "identifiers"), key, sets);
-    json_object_foreach(others, name, part)
-    {
-        hash_values(json_object_get(erasure, name), key, part);
-    }
-    dr_json_put(&others, "former", hash_times(json_object_get(erasure, "former"), key));
-    return others != NULL ? sets_text(sets, others) : NULL;
+    json_t *others =
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "shared", hash_part(&r->shared, key), "reused",
+                  hash_part(&r->reused, key), "bound", hash_part(&r->bound, key), "again",
+                  hash_part(&r->again, key), "unowned", hash_part(&r->unowned, key), "former",
+                  hash_part(&r->former, key));
+    return sets_text(&sets, others);
+}
+
+void dr_erasure_record_fini(struct dr_erasure_record *r)
+{
+    json_decref(r->places);
+    r->places = NULL;
+    erasure_sets_fini(&r->identifiers);
+    erasure_sets_fini(&r->shared);
+    erasure_sets_fini(&r->reused);
+    erasure_sets_fini(&r->again);
+    erasure_sets_fini(&r->unowned);
+    erasure_sets_fini(&r->former);
+    erasure_sets_fini(&r->bound);
 }
 
 static char *hide_places(const json_t *places)
@@ -216,16 +209,15 @@ static dr_wall_ms one_month_after(dr_wall_ms at)
     return at + (dr_wall_ms)ahead * DR_DAY_MS;
 }
 
-enum dr_code dr_erasure_draft(struct dr_queue *q, const json_t *erasure,
+enum dr_code dr_erasure_draft(struct dr_queue *q, const struct dr_erasure_record *erasure,
                               struct dr_erasure_draft *out, struct dr_err *err)
 {
-    const dr_wall_ms given = dr_json_get_integer(erasure, "received_ms");
     *out = (struct dr_erasure_draft){0};
     DR_TRY(dr_queue_hash_key(q, true, out->key, err));
-    out->record.people = dr_json_get_count(erasure, "people");
-    out->record.received_at = given > 0 ? given : dr_queue_now(q);
+    out->record.people = erasure->people;
+    out->record.received_at = erasure->received_at > 0 ? erasure->received_at : dr_queue_now(q);
     out->record.due_at = one_month_after(out->record.received_at);
-    out->places = hide_places(json_object_get(erasure, "places"));
+    out->places = hide_places(erasure->places);
     out->hashes = hash_identifiers(erasure, out->key);
     return out->places == NULL || out->hashes == NULL ? dr_fail_text(err) : DR_OK;
 }
@@ -239,21 +231,26 @@ static enum dr_code parse_stored(const char *text, json_t **out, struct dr_err *
 
 static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
 {
-    const char *name = NULL;
-    json_t *all = NULL;
+    const char *name = NULL, *hash = NULL;
+    json_t *all = NULL, *time = NULL;
     DR_AUTO(json) json_t *packed = NULL;
     const enum dr_code rc = parse_stored(m->stored.hashes, &packed, err);
     const json_t *others = json_object_get(packed, ERASURE_OTHERS);
-    json_object_foreach(m->others, name, all)
-    {
-        erasure_sets_merge(all, json_object_get(others, name));
+    for (size_t i = 0; i < PARTS; i++) {
+        json_object_foreach(json_object_get(others, parts[i].name), name, all)
+        {
+            json_object_foreach(all, hash, time)
+            {
+                erasure_set_put(erasure_sets_open(part_of(m, i), name), hash, strlen(hash),
+                                json_integer_value(time));
+            }
+        }
     }
     json_object_foreach(packed, name, all)
     {
         for (size_t at = 0; at + DIGITS <= json_string_length(all); at += DIGITS) {
-            char hash[DR_KEYED_HASH_BYTES] = "";
-            memcpy(hash, json_string_value(all) + at, DIGITS);
-            add_hash(m->sets, name, hash, m->until);
+            erasure_set_put(erasure_sets_open(&m->sets, name), json_string_value(all) + at, DIGITS,
+                            m->until);
         }
     }
     return rc;
@@ -261,14 +258,11 @@ static enum dr_code unpack_hashes(struct erasure_marks *m, struct dr_err *err)
 
 enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
 {
-    const char *name = NULL;
-    json_t *set = NULL;
-    (void)json_object_clear(m->sets);
-    (void)json_object_clear(m->seen);
+    erasure_sets_fini(&m->sets);
+    erasure_sets_fini(&m->seen);
     const enum dr_code rc = unpack_hashes(m, err);
-    json_object_foreach(m->shared, name, set)
-    {
-        erasure_sets_remove(m->sets, name, strchr(name, '.') != NULL ? set : NULL);
+    DR_EACH_SET (set, &m->shared) {
+        erasure_sets_remove(&m->sets, strchr(set->name, '.') != NULL ? set : NULL);
     }
     return rc;
 }
@@ -276,29 +270,28 @@ enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
 static struct erasure_marks *create_marks(dr_wall_ms until)
 {
     struct erasure_marks *m = dr_malloc(sizeof *m);
-    json_t *others = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:{}, s:{}}", "former", "seen",
-                               "reused", "shared", "bound", "again", "unowned");
-    *m = (struct erasure_marks){.arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX),
-                                .sets = json_object(),
-                                .others = others,
-                                .former = json_object_get(others, "former"),
-                                .seen = json_object_get(others, "seen"),
-                                .reused = json_object_get(others, "reused"),
-                                .shared = json_object_get(others, "shared"),
-                                .bound = json_object_get(others, "bound"),
-                                .again = json_object_get(others, "again"),
-                                .unowned = json_object_get(others, "unowned"),
-                                .until = until};
+    *m = (struct erasure_marks){.arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX), .until = until};
     return m;
+}
+
+static bool is_subset(const struct erasure_sets *a, const struct erasure_sets *b)
+{
+    bool has_all = true;
+    DR_EACH_SET (set, a) {
+        DR_EACH_MEMBER (hash, set) {
+            has_all = has_all && erasure_sets_have(b, set->name, hash.text);
+        }
+    }
+    return has_all;
 }
 
 /* Another owner of one person's id may be a person of the other erasure. */
 static bool can_merge(const struct erasure_marks *a, const struct erasure_marks *b)
 {
-    return json_object_size(a->former) + json_object_size(b->former) == 0 &&
-           json_object_size(a->reused) + json_object_size(b->reused) == 0 &&
-           json_object_size(a->again) + json_object_size(b->again) == 0 &&
-           json_equal(a->unowned, b->unowned) && strcmp(a->stored.key, b->stored.key) == 0 &&
+    return a->former.first == NULL && b->former.first == NULL && a->reused.first == NULL &&
+           b->reused.first == NULL && a->again.first == NULL && b->again.first == NULL &&
+           is_subset(&a->unowned, &b->unowned) && is_subset(&b->unowned, &a->unowned) &&
+           strcmp(a->stored.key, b->stored.key) == 0 &&
            strcmp(a->stored.places, b->stored.places) == 0;
 }
 
@@ -323,21 +316,30 @@ enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e, b
         return DR_OK;
     }
     same->until = m->until > same->until ? m->until : same->until;
-    erasure_sets_merge(same->sets, m->sets);
-    erasure_sets_merge(same->shared, m->shared);
-    erasure_sets_merge(same->bound, m->bound);
-    erasure_sets_merge(same->seen, m->seen);
+    erasure_sets_merge(&same->sets, &m->sets);
+    erasure_sets_merge(&same->shared, &m->shared);
+    erasure_sets_merge(&same->bound, &m->bound);
+    erasure_sets_merge(&same->seen, &m->seen);
     return DR_OK;
 }
 
-enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_place *places,
-                                 struct erasure_marks **out, struct dr_err *err)
+enum dr_code erasure_marks_draft(const struct dr_erasure_record *erasure,
+                                 struct erasure_place *places, struct erasure_marks **out,
+                                 struct dr_err *err)
 {
     struct erasure_marks *m = *out = create_marks(INT64_MAX);
     m->places = places;
     memset(m->stored.key, '0', sizeof m->stored.key - 1); /* these hashes are never stored */
     m->stored.hashes = hash_identifiers(erasure, m->stored.key);
     return m->stored.hashes == NULL ? dr_fail_text(err) : unpack_hashes(m, err);
+}
+
+void erasure_marks_clear(struct erasure_marks *m)
+{
+    erasure_sets_fini(&m->sets);
+    for (size_t i = 0; i < PARTS; i++) {
+        erasure_sets_fini(part_of(m, i));
+    }
 }
 
 void erasure_marks_destroy(struct erasure_marks *list)
@@ -348,8 +350,7 @@ void erasure_marks_destroy(struct erasure_marks *list)
         dr_erasure_draft_fini(&m->stored);
         json_decref(m->texts);
         dr_arena_destroy(m->arena);
-        json_decref(m->sets);
-        json_decref(m->others);
+        erasure_marks_clear(m);
         dr_free(m->nearby);
     }
 }
@@ -464,24 +465,21 @@ bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_mar
     return earlier->places != NULL && has_place(m->places, earlier->places, NULL);
 }
 
-bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,
+bool erasure_marks_agree(const struct erasure_marks *m, const struct erasure_sets *people,
                          const struct erasure_marks *earlier)
 {
-    const char *name = NULL, *hash = NULL;
-    json_t *set = NULL, *ignored = NULL;
     size_t compared = 0, agreed = 0;
-    json_object_foreach(people, name, set)
-    {
+    DR_EACH_SET (set, people) {
+        const char *name = set->name;
         bool agrees = false;
         if (strchr(name, '.') != NULL) {
             continue;
         }
-        json_object_foreach(set, hash, ignored)
-        {
-            agrees |= erasure_sets_have(earlier->sets, name, hash) &&
-                      erasure_sets_have(m->sets, name, hash);
+        DR_EACH_MEMBER (hash, set) {
+            agrees |= erasure_sets_have(&earlier->sets, name, hash.text) &&
+                      erasure_sets_have(&m->sets, name, hash.text);
         }
-        compared += json_object_get(earlier->sets, name) != NULL;
+        compared += erasure_sets_find(&earlier->sets, name) != NULL;
         agreed += agrees;
     }
     return agreed > 0 && agreed == compared && m->stored.record.id > earlier->stored.record.id &&

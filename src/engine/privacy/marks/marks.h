@@ -9,7 +9,7 @@
 
 enum { ERASURE_VALUE_BYTES_MAX = 4096 }; /* a longer text is not an identifier */
 
-#define ERASURE_OTHERS "/others" /* the member of the stored hashes with `others` */
+#define ERASURE_OTHERS "/others" /* the member of the stored hashes with all but `sets` */
 
 /* One erasure, or all that have the same key and places. */
 struct erasure_marks {
@@ -18,18 +18,17 @@ struct erasure_marks {
     struct dr_arena *arena;
     json_t *texts; /* the stored JSON, from which the places borrow */
     struct erasure_place *places;
-    json_t *sets;   /* {IDENTIFIER: {HASH: when the last erasure with it was done}} */
-    json_t *others; /* owns the next seven, which have the form of `sets` */
-    json_t *former; /* until when a key was that of somebody else's item */
-    json_t *seen;   /* of a traced value: when the people's last item with it was archived */
-    json_t *reused; /* values that were given out again after that */
-    json_t *shared; /* values that somebody else has too */
-    json_t *bound;  /* by the name of a place: identities whose item there has a known key */
-    json_t *again, *unowned;      /* see erasure.h */
-    struct erasure_place *nearby; /* copies of those in the store of erasure_marks_aim */
-    dr_wall_ms until;             /* the latest of those times */
-    uint64_t added;               /* hashes that tracing has found */
-    bool is_folded;               /* the values were hashed after erasure_fold */
+    struct erasure_sets sets;   /* by identifier: hashes, and when their last erasure was done */
+    struct erasure_sets former; /* until when a key was that of somebody else's item */
+    struct erasure_sets seen;   /* when the last own item with a traced value was archived */
+    struct erasure_sets reused; /* values that were given out again after that */
+    struct erasure_sets shared; /* values that somebody else has too */
+    struct erasure_sets bound;  /* see record.h; also the tokens of lasting.c */
+    struct erasure_sets again, unowned; /* see record.h */
+    struct erasure_place *nearby;       /* copies of those in the store of erasure_marks_aim */
+    dr_wall_ms until;                   /* the latest of those times */
+    uint64_t added;                     /* hashes that tracing has found */
+    bool is_folded;                     /* the values were hashed after erasure_fold */
 };
 /* Adds an erasure to a list. With `may_merge` it joins marks that have its key and places. */
 DR_MUST enum dr_code erasure_marks_add(struct dr_queue *q, const struct dr_erasure *e,
@@ -46,26 +45,18 @@ static inline void dr_auto_marks(struct erasure_marks **p)
 bool erasure_marks_cover(const struct erasure_marks *m, const struct erasure_marks *earlier);
 /* Whether `m` has erased more of a person of the earlier erasure: `people`, which is m->sets or
  * m->again, agrees with that on every identity that both have. */
-bool erasure_marks_agree(const struct erasure_marks *m, json_t *people,
+bool erasure_marks_agree(const struct erasure_marks *m, const struct erasure_sets *people,
                          const struct erasure_marks *earlier);
 /* Marks for a record that is not stored yet. */
-DR_MUST enum dr_code erasure_marks_draft(const json_t *erasure, struct erasure_place *places,
-                                         struct erasure_marks **out, struct dr_err *err);
+DR_MUST enum dr_code erasure_marks_draft(const struct dr_erasure_record *erasure,
+                                         struct erasure_place *places, struct erasure_marks **out,
+                                         struct dr_err *err);
 /* Forgets what tracing has added to `sets`, and the shared values but for identities. */
 DR_MUST enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err);
 /* Replaces the stored hashes of one erasure, unless they have changed since they were loaded. */
 DR_MUST enum dr_code erasure_marks_store(struct dr_queue *q, const struct erasure_marks *m,
                                          bool is_traced, struct dr_err *err);
-static inline bool erasure_sets_have(const json_t *sets, const char *name, const char *hash)
-{
-    return json_object_get(json_object_get(sets, name), hash) != NULL;
-}
-static inline dr_wall_ms erasure_sets_time(const json_t *sets, const char *name, const char *hash)
-{
-    return dr_json_get_integer(json_object_get(sets, name), hash); /* or 0 */
-}
-void erasure_sets_merge(json_t *sets, json_t *more);
-void erasure_sets_remove(json_t *sets, const char *name, json_t *hashes);
+void erasure_marks_clear(struct erasure_marks *m); /* empties all its sets */
 /* An e-mail address has the same hash in any case. */
 char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR_KEYED_HASH_BYTES]);
 /* The same text for the spellings that `ignore_case` and `as` take for one value. Returns its
@@ -73,9 +64,9 @@ char *erasure_hash(const char *key, const char *value, size_t bytes, char out[DR
 size_t erasure_fold(const char *value, size_t bytes, char *out);
 /* Whether any set of the list has the value. */
 bool erasure_marks_have(const struct erasure_marks *list, const char *value, size_t bytes);
-/* Adds a value to a set, unless it is empty or too long. */
-void erasure_sets_add(json_t *sets, const char *name, const char *key, const char *value,
-                      size_t bytes, dr_wall_ms until);
+/* Adds the hash of a value to a set, unless it is empty or too long. */
+void erasure_sets_add(struct erasure_sets *sets, const char *name, const char *key,
+                      const char *value, size_t bytes, dr_wall_ms until);
 
 /* Where an archive's items come from, and when their operation was planned. */
 struct erasure_origin {

@@ -245,8 +245,10 @@ static bool has_sets_for(const struct erasure_marks *m, const char *template)
 {
     for (const char *at = template; at != NULL && *at != '\0'; at++) {
         const size_t bytes = strcspn(at + 1, "}");
-        if (*at == '{' && json_object_size(json_object_getn(m->sets, at + 1, bytes)) == 0 &&
-            json_object_getn(m->shared, at + 1, bytes) == NULL) {
+        const struct erasure_set *set =
+            *at == '{' ? erasure_sets_findn(&m->sets, at + 1, bytes) : NULL;
+        if (*at == '{' && (set == NULL || set->count == 0) &&
+            erasure_sets_findn(&m->shared, at + 1, bytes) == NULL) {
             return false;
         }
         at += *at == '{' ? bytes : at[0] == '\\' && at[1] != '\0';
@@ -274,17 +276,17 @@ struct attempt {
 /* A key is the person's only while their item held it. A live item has no time. */
 static bool was_held(const struct attempt *a, const char *name, const char *hash)
 {
-    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(a->marks->seen, name, hash);
+    const dr_wall_ms at = a->item->at, seen = erasure_sets_time(&a->marks->seen, name, hash);
     const bool is_late = seen != 0 && seen < at;
     a->item->is_late |= is_late;
-    return at == 0 || (erasure_sets_time(a->marks->former, name, hash) < at &&
-                       !(is_late && erasure_sets_have(a->marks->reused, name, hash)));
+    return at == 0 || (erasure_sets_time(&a->marks->former, name, hash) < at &&
+                       !(is_late && erasure_sets_have(&a->marks->reused, name, hash)));
 }
 
 static bool is_member(const struct attempt *a, const char *name, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const json_t *set = json_object_get(a->marks->sets, name);
+    const struct erasure_set *set = erasure_sets_find(&a->marks->sets, name);
     if ((set == NULL && !a->is_part) || bytes > ERASURE_VALUE_BYTES_MAX) {
         return false;
     }
@@ -293,12 +295,12 @@ static bool is_member(const struct attempt *a, const char *name, const char *val
         bytes = erasure_fold(value, bytes, folded);
         value = folded;
     }
-    const json_t *until =
-        json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
-    if (a->is_part && erasure_sets_have(a->marks->shared, name, hash)) {
+    (void)erasure_hash(a->marks->stored.key, value, bytes, hash);
+    if (a->is_part && erasure_sets_have(&a->marks->shared, name, hash)) {
         return true;
     }
-    return until != NULL && json_integer_value(until) >= a->item->at && was_held(a, name, hash);
+    return erasure_set_has(set, hash) &&
+           erasure_sets_time(&a->marks->sets, name, hash) >= a->item->at && was_held(a, name, hash);
 }
 
 static void note_fit(struct erasure_item *item, const char *name, const char *value, size_t bytes)
@@ -409,7 +411,7 @@ static bool agrees(struct attempt *a, const struct erasure_place *place)
         a->template = NULL;
         if (erasure_item_has(item, f->path)) {
             has_value = true;
-            has_record |= json_object_get(a->marks->sets, f->text) != NULL;
+            has_record |= erasure_sets_find(&a->marks->sets, f->text) != NULL;
         }
     }
     item->is_unconfirmed = has_value && !has_record;
@@ -439,7 +441,7 @@ static bool has_other_key(struct attempt a, const struct erasure_place *place)
 {
     char name[NAME_BYTES], hash[DR_KEYED_HASH_BYTES];
     const char *key = place->key;
-    const json_t *bound = json_object_get(a.marks->bound, place->name);
+    const struct erasure_set *bound = erasure_sets_find(&a.marks->bound, place->name);
     const json_t *value = json_object_iter_value(json_object_iter(a.item->fitting));
     if (bound == NULL || key == NULL || a.item->at == 0) {
         return false;
@@ -448,7 +450,7 @@ static bool has_other_key(struct attempt a, const struct erasure_place *place)
     (void)erasure_hash(a.marks->stored.key, json_string_value(value), json_string_length(value),
                        hash);
     a.template = name;
-    return json_object_get(bound, hash) != NULL && json_object_get(a.marks->sets, name) != NULL &&
+    return erasure_set_has(bound, hash) && erasure_sets_find(&a.marks->sets, name) != NULL &&
            !erasure_item_values(a.item, key, take_member, &a);
 }
 
@@ -476,10 +478,10 @@ bool erasure_item_fits(struct erasure_item *item, const struct erasure_marks *ma
 static bool is_unowned(const struct attempt *a, const char *value, size_t bytes)
 {
     char hash[DR_KEYED_HASH_BYTES];
-    const json_t *set =
-        json_object_getn(a->marks->unowned, a->template + 1, strcspn(a->template + 1, "}"));
+    const struct erasure_set *set =
+        erasure_sets_findn(&a->marks->unowned, a->template + 1, strcspn(a->template + 1, "}"));
     return set != NULL && a->marks->nearby != NULL && a->item->at <= a->marks->until &&
-           json_object_get(set, erasure_hash(a->marks->stored.key, value, bytes, hash)) != NULL;
+           erasure_set_has(set, erasure_hash(a->marks->stored.key, value, bytes, hash));
 }
 
 static bool take_stranger(void *arg, const char *value, size_t bytes)
