@@ -241,11 +241,10 @@ static void note_former(struct subject_search *s, const struct subject_site *sit
     }
     DR_EACH_PLACE (place, times.first != NULL ? s->recorded : NULL) {
         const char *name = erasure_text(place->gives, key);
-        if (name != NULL && strcmp(place->name, site->name) == 0) {
-            DR_EACH_MEMBER (id, times.first) {
-                erasure_set_put(erasure_sets_open(&s->archives->learned.former, name), id.text,
-                                id.bytes, id.time);
-            }
+        const bool is_own = name != NULL && strcmp(place->name, site->name) == 0;
+        DR_EACH_MEMBER (id, is_own ? times.first : NULL) {
+            erasure_set_put(erasure_sets_open(&s->archives->learned.former, name), id.text,
+                            id.bytes, id.time);
         }
     }
     if (times.first != NULL) { /* the search may be repeated */

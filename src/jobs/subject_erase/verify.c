@@ -17,6 +17,7 @@
 #include "base/fault.h"
 #include "base/json_write.h"
 #include "base/unicode.h"
+#include "base/words.h"
 #include "engine/job/sample.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
@@ -48,24 +49,20 @@ static bool meets(struct verifier *v, json_t *when, const json_t *item)
 }
 
 /* Counts an item that holds a value of the probe. Ids are expected in items that the map keeps. */
-static void count_item(struct verifier *v, json_t *probe, const json_t *item, const void *id,
+static void count_item(struct verifier *v, struct probe *probe, const json_t *item, const void *id,
                        size_t id_bytes)
 {
-    const json_t *when = json_object_get(probe, "when");
-    const json_t *kept = json_object_get(v->current->mapped, "kept_ids");
-    bool is_met = !json_is_array(when);
-    for (size_t i = 0; !is_met && i < json_array_size(when); i++) {
-        is_met = meets(v, json_array_get(when, i), item);
+    const json_t *kept = v->current->mapped.kept_ids;
+    bool is_met = !json_is_array(probe->when);
+    for (size_t i = 0; !is_met && i < json_array_size(probe->when); i++) {
+        is_met = meets(v, json_array_get(probe->when, i), item);
     }
     dr_str_clear(&v->text);
     dr_json_write_hex(&v->text, id, id_bytes);
     const bool is_kept = dr_json_get_flag(kept, dr_str_text(&v->text));
-    if (is_met && !(is_kept && json_is_true(of_kind(v, probe, "is_id")))) {
-        (void)json_integer_set(json_object_get(probe, "items"),
-                               dr_json_get_integer(probe, "items") + 1);
-        (void)json_integer_set(json_object_get(probe, "strays"),
-                               dr_json_get_integer(probe, "strays") +
-                                   (json_is_object(kept) && !is_kept));
+    if (is_met && !(is_kept && probe->kind->is_id)) {
+        probe->items++;
+        probe->strays += json_is_object(kept) && !is_kept;
     }
 }
 
@@ -121,14 +118,13 @@ static void add_table(const struct target *t, struct dr_str *sql)
                        dr_json_get_string(t->table, "name"));
 }
 
-static void add_values(struct verifier *v, const json_t *probe, struct dr_str *sql)
+static void add_values(struct verifier *v, const struct probe *probe, struct dr_str *sql)
 {
-    const bool is_many = json_object_size(of_kind(v, probe, "set")) > NARROWED_VALUES_MAX;
-    const char *value, *column = dr_json_get_string(probe, "column");
-    const char *const *lower =
-        dr_json_get_flag(probe, "is_binary") ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
+    const bool is_many = json_object_size(probe->kind->set) > NARROWED_VALUES_MAX;
+    const char *value, *column = probe->column;
+    const char *const *lower = probe->is_binary ? dialect_of(v)->lower_bytes : dialect_of(v)->lower;
     json_t *ignored;
-    json_object_foreach(of_kind(v, probe, "set"), value, ignored)
+    json_object_foreach(probe->kind->set, value, ignored)
     {
         int64_t number = 0;
         if (is_many || lower[0] == NULL || value[0] == '\\') { /* or bytes */
@@ -136,7 +132,7 @@ static void add_values(struct verifier *v, const json_t *probe, struct dr_str *s
             dr_str_add(sql, " IS NOT NULL");
             return;
         }
-        if (dr_guess_has_class(probe, "number") && dr_parse_i64(value, &number)) {
+        if (probe->is_number && dr_parse_i64(value, &number)) {
             add_column(" OR ", column, as_it_is, sql);
             dr_str_addf(sql, " = %" PRId64, number);
         } else {
@@ -151,21 +147,18 @@ static void add_candidates(struct verifier *v, const struct target *t, bool is_a
                            struct dr_str *sql)
 {
     dr_str_add(sql, "1 = 0");
-    for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        const json_t *probe = json_array_get(t->probes, i);
-        const bool needs_sign = is_anybody || dr_json_get_flag(probe, "is_free");
-        const int id_bytes = (int)dr_json_get_integer(probe, "id_bytes");
-        const bool is_binary = dr_json_get_flag(probe, "is_binary"),
-                   is_exact = is_anybody || is_binary;
-        if (id_bytes > 0 &&
-            !(is_anybody && dr_guess_is_key(t->table, dr_json_get_string(probe, "column")))) {
-            add_column(" OR length(", dr_json_get_string(probe, "column"),
-                       is_binary ? as_it_is : dialect_of(v)->read, sql);
-            dr_str_addf(sql, is_exact ? ") = %d" : ") >= %d", is_exact ? id_bytes : RARE_BYTES_MIN);
+    for (size_t i = 0; i < t->probe_count; i++) {
+        const struct probe *probe = &t->probe[i];
+        const bool needs_sign = is_anybody || probe->is_free;
+        const bool is_binary = probe->is_binary, is_exact = is_anybody || is_binary;
+        if (probe->id_bytes > 0 && !(is_anybody && dr_guess_is_key(t->table, probe->column))) {
+            add_column(" OR length(", probe->column, is_binary ? as_it_is : dialect_of(v)->read,
+                       sql);
+            dr_str_addf(sql, is_exact ? ") = %d" : ") >= %d",
+                        is_exact ? probe->id_bytes : RARE_BYTES_MIN);
         } else if (needs_sign) {
-            add_column(" OR ", dr_json_get_string(probe, "column"), dialect_of(v)->is_text, sql);
-            add_column(" AND replace(replace(", dr_json_get_string(probe, "column"),
-                       dialect_of(v)->lower, sql);
+            add_column(" OR ", probe->column, dialect_of(v)->is_text, sql);
+            add_column(" AND replace(replace(", probe->column, dialect_of(v)->lower, sql);
             dr_str_add(sql, ", '%2540', '@'), '%40', '@') LIKE '%_@_%'");
         }
         if (!is_anybody) {
@@ -221,8 +214,7 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
                              struct dr_err *err)
 {
     struct verifier *v = arg;
-    const json_t *probes = v->current->probes;
-    const struct dr_value *cell = value + json_array_size(probes);
+    const struct dr_value *cell = value + v->current->probe_count;
     const char *name;
     json_t *text;
     json_object_foreach(v->current->conditions, name, text)
@@ -238,22 +230,20 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
     for (; cell < value + count; cell++) {
         dr_values_encode(cell, 1, &v->id);
     }
-    for (size_t i = 0; i < json_array_size(probes); i++) {
-        json_t *probe = json_array_get(probes, i);
+    for (size_t i = 0; i < v->current->probe_count; i++) {
+        struct probe *probe = &v->current->probe[i];
         cell = &value[i];
         dr_str_clear(&v->text);
         if (cell->type == DR_V_INT) {
             dr_str_addf(&v->text, "%" PRId64, cell->i);
-        } else if (cell->type == DR_V_BLOB &&
-                   (!dr_json_get_flag(probe, "is_free") || dr_json_get_flag(probe, "is_binary"))) {
+        } else if (cell->type == DR_V_BLOB && (!probe->is_free || probe->is_binary)) {
             dr_str_add(&v->text, "\\x");
             dr_json_write_hex(&v->text, cell->data, cell->len);
         }
         if ((v->text.len > 0 && verify_holds(v, probe, v->text.data, v->text.len)) ||
             ((cell->type == DR_V_TEXT || cell->type == DR_V_BLOB) &&
              (verify_holds(v, probe, cell->data, cell->len) ||
-              ((json_is_true(of_kind(v, probe, "is_id")) ? dr_json_get_flag(probe, "is_list")
-                                                         : cell->type == DR_V_BLOB) &&
+              ((probe->kind->is_id ? probe->is_list : cell->type == DR_V_BLOB) &&
                verify_holds_entry(v, probe, cell->data, cell->len))))) {
             count_item(v, probe, v->current->conditions, v->id.data, v->id.len);
         }
@@ -264,21 +254,21 @@ static enum dr_code take_row(void *arg, const struct dr_value *value, uint32_t c
 static enum dr_code read_rows(struct verifier *v, struct dr_err *err)
 {
     const struct target *t = v->current;
-    const json_t *key = json_object_get(t->mapped, "id_columns");
     const char *name;
     json_t *ignored;
     DR_AUTO(str) struct dr_str sql = {0};
-    for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        const json_t *probe = json_array_get(t->probes, i);
-        add_column(i > 0 ? ", " : "SELECT ", dr_json_get_string(probe, "column"),
-                   dr_json_get_flag(probe, "is_binary") ? as_it_is : dialect_of(v)->read, &sql);
+    for (size_t i = 0; i < t->probe_count; i++) {
+        const struct probe *probe = &t->probe[i];
+        add_column(i > 0 ? ", " : "SELECT ", probe->column,
+                   probe->is_binary ? as_it_is : dialect_of(v)->read, &sql);
     }
     json_object_foreach(v->current->conditions, name, ignored)
     {
         add_column(", ", name, as_it_is, &sql);
     }
-    for (size_t i = 0; i < json_array_size(key); i++) {
-        add_column(", ", json_string_value(json_array_get(key, i)), as_it_is, &sql);
+    for (size_t i = 0; i < json_array_size(t->mapped.id_columns); i++) {
+        add_column(", ", json_string_value(json_array_get(t->mapped.id_columns, i)), as_it_is,
+                   &sql);
     }
     dr_str_add(&sql, " FROM ");
     add_table(t, &sql);
@@ -301,10 +291,11 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
         if (document == NULL || json_object_get(document, "$json") != NULL) {
             rc = dr_fail(err, DR_UNSUPPORTED, "a document is too large");
         }
-        for (size_t i = 0; i < json_array_size(v->current->probes); i++) {
-            json_t *probe = json_array_get(v->current->probes, i), *texts = json_array();
+        for (size_t i = 0; i < v->current->probe_count; i++) {
+            struct probe *probe = &v->current->probe[i];
+            json_t *texts = json_array();
             bool is_found = false;
-            subject_extract(&v->memory, document, dr_json_get_string(probe, "column"), texts);
+            subject_extract(&v->memory, document, probe->column, texts);
             for (size_t k = 0; !is_found && k < json_array_size(texts); k++) {
                 const json_t *text = json_array_get(texts, k);
                 is_found =
@@ -323,20 +314,17 @@ static enum dr_code take_documents(void *arg, const struct dr_batch *batch, stru
 static enum dr_code read_documents(struct verifier *v, struct dr_err *err)
 {
     const struct target *t = v->current;
-    const size_t count = json_array_size(t->probes);
+    const size_t count = t->probe_count;
     DR_AUTO(free) struct dr_subject_probe *hint = dr_calloc(count, sizeof *hint);
     for (size_t i = 0; i < count; i++) {
-        const json_t *probe = json_array_get(t->probes, i);
-        json_t *set = of_kind(v, probe, "set");
-        hint[i].path = dr_json_get_string(probe, "column");
-        hint[i].values = json_object_size(set) > NARROWED_VALUES_MAX ? NULL : set;
-        hint[i].is_id =
-            json_is_true(of_kind(v, probe, "is_id")) && !dr_json_get_flag(probe, "is_free");
+        const struct probe *probe = &t->probe[i];
+        const bool is_many = json_object_size(probe->kind->set) > NARROWED_VALUES_MAX;
+        hint[i] = (struct dr_subject_probe){probe->column, is_many ? NULL : probe->kind->set,
+                                            probe->kind->is_id && !probe->is_free};
     }
     const struct dr_subject_scan scan = {dr_json_get_string(t->table, "database"),
                                          dr_json_get_string(t->table, "name"), NULL, count, hint};
-    return subject_items_scan(v->traits, dr_json_get_string(v->command, "store"), &scan,
-                              take_documents, v, err);
+    return subject_items_scan(v->traits, v->command.store, &scan, take_documents, v, err);
 }
 
 /* ---- tables ---- */
@@ -346,7 +334,7 @@ static void report(struct verifier *v, const char *list, const json_t *table, js
 {
     DR_AUTO(json)
     json_t *row =
-        json_pack("{s:s, s:s++}", "store", dr_json_get_string(v->command, "name"), "table",
+        json_pack("{s:s, s:s++}", "store", v->command.name, "table",
                   dr_json_get_string(table, "database"), ".", dr_json_get_string(table, "name"));
     (void)subject_have(
         &v->memory,
@@ -380,16 +368,14 @@ static enum dr_code note_failure(struct verifier *v, const json_t *table, enum d
 /* Whether "not_personal" has the table, or each of its free columns. */
 static bool is_excused(const struct verifier *v, const struct target *t)
 {
-    const json_t *excused = json_object_get(v->command, "not_personal");
+    const json_t *excused = v->command.not_personal;
     const char *database = dr_json_get_string(t->table, "database"),
                *table = dr_json_get_string(t->table, "name");
     bool are_excused = true;
-    for (size_t i = 0; are_excused && i < json_array_size(t->probes); i++) {
-        const json_t *probe = json_array_get(t->probes, i);
-        are_excused =
-            !dr_json_get_flag(probe, "is_free") ||
-            subject_is_excused(excused, database, table, NULL) ||
-            subject_is_excused(excused, database, table, dr_json_get_string(probe, "column"));
+    for (size_t i = 0; are_excused && i < t->probe_count; i++) {
+        const struct probe *probe = &t->probe[i];
+        are_excused = !probe->is_free || subject_is_excused(excused, database, table, NULL) ||
+                      subject_is_excused(excused, database, table, probe->column);
     }
     return are_excused;
 }
@@ -408,26 +394,28 @@ static enum dr_code check_huge(struct verifier *v, const struct target *t, bool 
     return dr_sqldb_value(v->db, sql.data, NULL, 0, NULL, &(struct dr_value){0}, is_huge_out, err);
 }
 
-static void drop_free_probes(struct verifier *v, const struct target *t)
+static void drop_free_probes(struct verifier *v, struct target *t)
 {
     const bool is_harmless = is_excused(v, t);
     int count = 0;
-    for (size_t i = json_array_size(t->probes); i-- > 0;) {
-        const json_t *probe = json_array_get(t->probes, i),
-                     *next = json_array_get(t->probes, i - 1);
-        const bool is_repeat =
-            dr_json_get_flag(next, "is_free") &&
-            strcmp(dr_json_get_string(next, "column"), dr_json_get_string(probe, "column")) == 0;
-        count += dr_json_get_flag(probe, "is_free") && json_array_remove(t->probes, i) == 0 &&
-                 !is_repeat;
+    size_t left = 0;
+    const char *dropped = NULL; /* the column of the previous probe, if that was free */
+    for (size_t i = 0; i < t->probe_count; i++) {
+        const struct probe probe = t->probe[i];
+        count += probe.is_free && !dr_is_same_text(dropped, probe.column);
+        dropped = probe.is_free ? probe.column : NULL;
+        if (!probe.is_free) { /* a free one has no `when` to release */
+            t->probe[left++] = probe;
+        }
     }
+    t->probe_count = left;
     if (count > 0) {
         report(v, "partly_searched", t->table,
                json_pack("{s:i, s:b}", "columns", count, "not_personal", is_harmless));
     }
 }
 
-static enum dr_code search_target(struct verifier *v, const struct target *t, struct dr_err *err)
+static enum dr_code search_target(struct verifier *v, struct target *t, struct dr_err *err)
 {
     bool is_huge = false;
     v->current = t;
@@ -438,18 +426,17 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
     if (is_huge) {
         drop_free_probes(v, t);
     }
-    if (rc == DR_OK && json_array_size(t->probes) > 0 && (t->is_large || t->has_candidates)) {
+    if (rc == DR_OK && t->probe_count > 0 && (t->is_large || t->has_candidates)) {
         rc = v->db != NULL ? read_rows(v, err) : read_documents(v, err);
     }
-    for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        const json_t *probe = json_array_get(t->probes, i);
-        const json_int_t items = dr_json_get_integer(probe, "items");
+    for (size_t i = 0; i < t->probe_count; i++) {
+        const struct probe *probe = &t->probe[i];
+        const json_int_t items = probe->items;
         if (items > 0) {
             report(v, "still_found", t->table,
-                   json_pack("{s:s, s:s, s:I, s:b}", "column", dr_json_get_string(probe, "column"),
-                             "holds", dr_json_get_string(probe, "kind"), "items", items, "kept",
-                             dr_json_get_integer(probe, "strays") == 0 &&
-                                 items <= dr_json_get_integer(t->mapped, "kept")));
+                   json_pack("{s:s, s:s, s:I, s:b}", "column", probe->column, "holds",
+                             probe->kind->name, "items", items, "kept",
+                             probe->strays == 0 && items <= t->mapped.kept));
         }
     }
     return rc == DR_OK && t->may_hide_rows ? DR_REFUSED : rc;
@@ -458,15 +445,15 @@ static enum dr_code search_target(struct verifier *v, const struct target *t, st
 /* A login need not read tables that nothing connects with people. */
 static bool is_unlikely(const struct target *t)
 {
-    bool are_all_free = t->mapped == NULL;
-    for (size_t i = 0; i < json_array_size(t->probes); i++) {
-        are_all_free = are_all_free && dr_json_get_flag(json_array_get(t->probes, i), "is_free");
+    bool are_all_free = !t->mapped.is_in_map;
+    for (size_t i = 0; i < t->probe_count; i++) {
+        are_all_free = are_all_free && t->probe[i].is_free;
     }
     return are_all_free;
 }
 
 static enum dr_code sample_and_search(struct verifier *v, bool is_sampled, size_t i,
-                                      const struct target *t, struct dr_err *err)
+                                      struct target *t, struct dr_err *err)
 {
     DR_TRY(is_sampled ? DR_OK : sample_rows(v, i, i + 1, err));
     return search_target(v, t, err);
@@ -481,7 +468,7 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
         v->db == NULL || v->is_excluding ||
         (v->target_count > 1 && sample_rows(v, 0, v->target_count, &ignored) == DR_OK);
     for (size_t i = 0; i < v->target_count; i++) {
-        const struct target *t = &v->target[i];
+        struct target *t = &v->target[i];
         if (rc == DR_OK) {
             rc = sample_and_search(v, is_sampled, i, t, err);
             if (rc == DR_DENIED && is_unlikely(t)) {
@@ -491,8 +478,7 @@ static enum dr_code search_targets(struct verifier *v, struct dr_err *err)
             }
             rc = note_failure(v, t->table, rc, err);
         }
-        json_decref(t->probes);
-        json_decref(t->conditions);
+        verify_target_fini(t);
     }
     v->target_count = 0;
     return rc;
@@ -535,8 +521,7 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
                                     struct dr_err *err)
 {
     DR_AUTO(json) json_t *outline = NULL;
-    enum dr_code rc =
-        dr_outline_read(dr_json_get_string(v->command, "store"), database, false, &outline, err);
+    enum dr_code rc = dr_outline_read(v->command.store, database, false, &outline, err);
     json_t *tables = json_object_get(outline, "tables");
     json_t *blank =
         json_pack("{s:s, s:s, s:[], s:b}", "database",
@@ -560,6 +545,25 @@ static enum dr_code search_database(struct verifier *v, const char *database, js
     return DR_OK;
 }
 
+static void parse_command(struct verifier *v, const json_t *json)
+{
+    const char *name;
+    json_t *kinds = json_object_get(json, "kinds"), *given;
+    v->command = (struct command){.store = dr_json_get_string(json, "store"),
+                                  .name = dr_json_get_string(json, "name"),
+                                  .is_sql = dr_json_get_flag(json, "is_sql"),
+                                  .not_personal = json_object_get(json, "not_personal"),
+                                  .databases = json_object_get(json, "databases")};
+    v->command.kind = dr_calloc(json_object_size(kinds) + 1, sizeof *v->command.kind);
+    json_object_foreach(kinds, name, given)
+    {
+        struct value_kind *kind = &v->command.kind[v->command.kind_count++];
+        *kind = (struct value_kind){name, dr_json_get_text(given, "of"), .rare = "",
+                                    .is_id = dr_json_get_flag(given, "is_id")};
+        verify_fold_values(v, kind, json_object_get(given, "values"));
+    }
+}
+
 enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
 {
     const struct dr_store_description *store =
@@ -569,22 +573,15 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
         return dr_fail(err, DR_UNSUPPORTED, "this version cannot search that store for people");
     }
     struct verifier v = {.traits = store->subject,
-                         .command = command,
-                         .kinds = json_object_get(command, "kinds"),
                          .content_types = json_object(),
                          .result = json_pack("{s:[], s:[], s:[]}", "still_found", "not_searched",
                                              "partly_searched")};
-    const bool is_sql = dr_json_get_flag(command, "is_sql");
     const char *name;
     json_t *member;
     dr_fault_mark("subject.searching");
-    json_object_foreach(v.kinds, name, member)
-    {
-        verify_fold_values(&v, member);
-    }
-    enum dr_code rc =
-        is_sql ? dr_sqldb_open_any(dr_json_get_string(command, "store"), &v.db, err) : DR_OK;
-    json_object_foreach(json_object_get(command, "databases"), name, member)
+    parse_command(&v, command);
+    enum dr_code rc = v.command.is_sql ? dr_sqldb_open_any(v.command.store, &v.db, err) : DR_OK;
+    json_object_foreach(v.command.databases, name, member)
     {
         if (rc != DR_OK) {
             break;
@@ -592,6 +589,10 @@ enum dr_code subject_verify(json_t *command, json_t **out, struct dr_err *err)
         rc = search_database(&v, name, member, err);
     }
     dr_sqldb_close(v.db);
+    for (size_t i = 0; i < v.command.kind_count; i++) {
+        json_decref(v.command.kind[i].set);
+    }
+    dr_free(v.command.kind);
     json_decref(v.content_types);
     dr_str_fini(&v.text);
     dr_str_fini(&v.folded);

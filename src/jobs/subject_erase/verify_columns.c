@@ -2,6 +2,8 @@
 /* Chooses the columns in which the independent search looks for each kind of value. Pure. */
 #include <string.h>
 
+#include "base/array.h"
+#include "base/words.h"
 #include "engine/privacy/subject/guess.h"
 #include "jobs/subject_erase/verify_private.h"
 #include "sql/table/outline.h"
@@ -34,16 +36,15 @@ static bool is_missed_key(const struct verifier *v, const json_t *table, const j
 }
 
 static bool may_hold(const struct verifier *v, const struct target *t, const json_t *column,
-                     const char *name, const json_t *kind)
+                     const struct value_kind *kind)
 {
-    const char *own = dr_json_get_string(column, "name");
-    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
-    if (dr_json_get_flag(kind, "is_id")) {
+    const char *name = kind->name, *own = dr_json_get_string(column, "name");
+    const json_t *compared = json_object_get(t->mapped.columns, own);
+    if (kind->is_id) {
         return compared != NULL ? json_object_get(compared, name) != NULL
-               : json_object_get(kind, "of") == NULL
+               : kind->of == NULL
                    ? is_missed_key(v, t->table, column, name)
-                   : dr_guess_is_loose_reference(v->tables, t->table, column,
-                                                 dr_json_get_string(kind, "of"));
+                   : dr_guess_is_loose_reference(v->tables, t->table, column, kind->of);
     }
     return json_object_get(compared, name) != NULL ||
            (strcmp(name, SUBJECT_ADDRESSES) == 0
@@ -78,9 +79,10 @@ static json_t *guess_when(struct verifier *v, const struct target *t, const json
 }
 
 /* The length of the kind's rare ids, if the column can hold them and has no foreign key; or 0. */
-static size_t rare_bytes(const struct target *t, const json_t *column, const json_t *kind)
+static size_t rare_bytes(const struct target *t, const json_t *column,
+                         const struct value_kind *kind)
 {
-    const char *id = dr_json_get_string(kind, "rare");
+    const char *id = kind->rare;
     const bool is_binary = id[0] == '\\'; /* \x and two digits for each byte */
     const bool fits = dr_guess_has_class(column, "text id json other") &&
                       is_binary == dr_json_get_flag(column, "is_binary") &&
@@ -88,35 +90,36 @@ static size_t rare_bytes(const struct target *t, const json_t *column, const jso
     return !fits ? 0 : is_binary ? strlen(id) / 2 - 1 : strlen(id);
 }
 
-static void add_probe(struct verifier *v, const struct target *t, const json_t *column,
-                      const char *name, const json_t *kind)
+static void add_probe(struct verifier *v, struct target *t, const json_t *column,
+                      const struct value_kind *kind)
 {
-    const char *own = dr_json_get_string(column, "name");
-    const json_t *compared = json_object_get(json_object_get(t->mapped, "columns"), own);
+    const char *name = kind->name, *own = dr_json_get_string(column, "name");
+    const json_t *compared = json_object_get(t->mapped.columns, own);
     json_t *when = NULL;
     bool is_suggested = false, is_free = false;
     size_t id_bytes = 0;
     if (v->is_excluding) {
-        is_suggested = strcmp(dr_json_get_string(t->mapped, "key"), own) == 0 &&
-                       strcmp(dr_json_get_string(t->mapped, "ids"), name) == 0;
-    } else if (!dr_json_get_flag(kind, "is_id") || dr_json_get_integer(t->mapped, "kept") == 0 ||
-               json_is_object(json_object_get(t->mapped, "kept_ids"))) {
-        is_suggested = may_hold(v, t, column, name, kind);
-        when = is_suggested || compared != NULL
-                   ? json_incref(json_object_get(compared, name))
-                   : guess_when(v, t, column, dr_json_get_string(kind, "of"));
+        is_suggested = strcmp(t->mapped.key, own) == 0 && strcmp(t->mapped.ids, name) == 0;
+    } else if (!kind->is_id || t->mapped.kept == 0 || json_is_object(t->mapped.kept_ids)) {
+        is_suggested = may_hold(v, t, column, kind);
+        when = is_suggested || compared != NULL ? json_incref(json_object_get(compared, name))
+                                                : guess_when(v, t, column, dr_or_empty(kind->of));
         id_bytes = is_suggested || when != NULL ? 0 : rare_bytes(t, column, kind);
         is_free = id_bytes > 0 || (!is_suggested && strcmp(name, SUBJECT_ADDRESSES) == 0 &&
                                    dr_guess_has_class(column, "text other"));
     }
     const bool is_binary = dr_json_get_flag(column, "is_binary") && (!is_free || id_bytes > 0);
     if (is_suggested || is_free || when != NULL) {
-        subject_push(&v->memory, t->probes,
-                     json_pack("{s:s, s:s, s:s, s:o?, s:b, s:b, s:b, s:i, s:i, s:i}", "column", own,
-                               "class", dr_json_get_string(column, "class"), "kind", name, "when",
-                               when, "is_free", is_free, "is_list", dr_guess_is_list(column),
-                               "is_binary", is_binary, "id_bytes", (int)id_bytes, "items", 0,
-                               "strays", 0));
+        DR_ARRAY_GROW(t->probe, t->probe_count, t->probe_room);
+        t->probe[t->probe_count++] =
+            (struct probe){.column = own,
+                           .kind = kind,
+                           .when = when,
+                           .is_free = is_free,
+                           .is_number = dr_guess_has_class(column, "number"),
+                           .is_list = dr_guess_is_list(column),
+                           .is_binary = is_binary,
+                           .id_bytes = (int)id_bytes};
     }
 }
 
@@ -137,32 +140,42 @@ void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t
     json_decref(blank);
 }
 
+void verify_target_fini(struct target *t)
+{
+    for (size_t i = 0; i < t->probe_count; i++) {
+        json_decref(t->probe[i].when);
+    }
+    dr_free(t->probe);
+    json_decref(t->conditions);
+}
+
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped)
 {
-    const struct target t = {.table = table,
-                             .mapped = mapped,
-                             .probes = json_array(),
-                             .conditions = json_object(),
-                             .is_large = dr_json_get_integer(table, "rows") > SAMPLE_ROWS,
-                             .has_candidates = true};
-    json_t *columns = json_object_get(table, "columns"), *kind;
-    const char *name;
+    struct target t = {.table = table,
+                       .mapped = {.is_in_map = mapped != NULL,
+                                  .key = dr_json_get_string(mapped, "key"),
+                                  .ids = dr_json_get_string(mapped, "ids"),
+                                  .kept = dr_json_get_integer(mapped, "kept"),
+                                  .kept_ids = json_object_get(mapped, "kept_ids"),
+                                  .id_columns = json_object_get(mapped, "id_columns"),
+                                  .columns = json_object_get(mapped, "columns")},
+                       .conditions = json_object(),
+                       .is_large = dr_json_get_integer(table, "rows") > SAMPLE_ROWS,
+                       .has_candidates = true};
+    json_t *columns = json_object_get(table, "columns");
     (void)json_object_update(t.conditions, json_object_get(mapped, "conditions"));
-    verify_add_missing(v, columns, json_object_get(mapped, "columns"),
-                       json_pack("{s:s}", "class", "other"));
+    verify_add_missing(v, columns, t.mapped.columns, json_pack("{s:s}", "class", "other"));
     for (size_t i = 0; i < json_array_size(columns); i++) {
-        json_object_foreach(v->kinds, name, kind)
-        {
-            if (json_object_size(json_object_get(kind, "set")) > 0) {
-                add_probe(v, &t, json_array_get(columns, i), name, kind);
+        for (size_t k = 0; k < v->command.kind_count; k++) {
+            if (json_object_size(v->command.kind[k].set) > 0) {
+                add_probe(v, &t, json_array_get(columns, i), &v->command.kind[k]);
             }
         }
     }
     if (!dr_json_get_flag(table, "is_unfilled") &&
-        (json_array_size(t.probes) > 0 || (mapped != NULL && !v->is_excluding))) {
+        (t.probe_count > 0 || (mapped != NULL && !v->is_excluding))) {
         v->target[v->target_count++] = t;
     } else {
-        json_decref(t.probes);
-        json_decref(t.conditions);
+        verify_target_fini(&t);
     }
 }

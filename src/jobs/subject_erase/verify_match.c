@@ -54,21 +54,20 @@ static bool has_rare_word(const json_t *set, const char *text)
     return false;
 }
 
-static bool holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+static bool holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes)
 {
-    json_t *set = of_kind(v, probe, "set");
+    json_t *set = probe->kind->set;
     dr_unicode_fold(data, bytes, &v->folded);
     const char *text = dr_str_text(&v->folded);
     if (v->is_excluding) {
         (void)json_object_del(set, text);
         (void)json_object_del(set, respell(text, (char[UUID_BYTES + 1]){0}));
     }
-    if (dr_json_get_integer(probe, "id_bytes") > 0) {
+    if (probe->id_bytes > 0) {
         return has_rare_word(set, text);
     }
     return json_object_get(set, text) != NULL ||
-           (strcmp(dr_json_get_string(probe, "kind"), SUBJECT_ADDRESSES) == 0 &&
-            subject_has_address(set, text));
+           (strcmp(probe->kind->name, SUBJECT_ADDRESSES) == 0 && subject_has_address(set, text));
 }
 
 /* The ASCII character that an HTML reference at the start of `data` means, and its length in
@@ -88,8 +87,8 @@ static char read_reference(const char *data, size_t bytes, size_t *bytes_out)
 
 /* A URL writes @ as %40, and a URL inside a URL as %2540. A form also writes a blank as +, and HTML
  * an apostrophe as &#x27;. */
-static bool holds_encoded(struct verifier *v, const json_t *probe, const char *data, size_t bytes,
-                          char plus)
+static bool holds_encoded(struct verifier *v, const struct probe *probe, const char *data,
+                          size_t bytes, char plus)
 {
     DR_AUTO(str) struct dr_str plain = {0};
     if (bytes == 0 || (memchr(data, '%', bytes) == NULL && memchr(data, '&', bytes) == NULL)) {
@@ -110,9 +109,10 @@ static bool holds_encoded(struct verifier *v, const json_t *probe, const char *d
     return subject_ok(&v->memory) && holds(v, probe, plain.data, plain.len);
 }
 
-bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+bool verify_holds_entry(struct verifier *v, const struct probe *probe, const char *data,
+                        size_t bytes)
 {
-    const bool is_id = json_is_true(of_kind(v, probe, "is_id"));
+    const bool is_id = probe->kind->is_id;
     bool is_found = false;
     for (size_t from = 0, upto = 0; !is_found && from < bytes; from = ++upto) {
         while (upto < bytes && !iscntrl((unsigned char)data[upto]) &&
@@ -125,7 +125,7 @@ bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *dat
 }
 
 /* JSON may write any character as an escape. */
-bool verify_holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes)
+bool verify_holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes)
 {
     bool is_found = holds(v, probe, data, bytes) || holds_encoded(v, probe, data, bytes, '+') ||
                     holds_encoded(v, probe, data, bytes, ' ');
@@ -146,10 +146,9 @@ bool verify_holds(struct verifier *v, const json_t *probe, const char *data, siz
     return is_found;
 }
 
-void verify_fold_values(struct verifier *v, json_t *kind)
+void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values)
 {
-    const json_t *values = json_object_get(kind, "values");
-    json_t *set = json_object();
+    json_t *set = kind->set = json_object();
     for (size_t i = 0; i < json_array_size(values); i++) {
         json_t *value = json_array_get(values, i);
         dr_unicode_fold(json_string_value(value), json_string_length(value), &v->folded);
@@ -160,9 +159,8 @@ void verify_fold_values(struct verifier *v, json_t *kind)
         if (other != NULL) {
             subject_put(&v->memory, set, other, json_string(other));
         }
-        if (json_object_get(kind, "of") != NULL && is_rare(json_string_value(value))) {
-            subject_put(&v->memory, kind, "rare", json_incref(value));
+        if (kind->of != NULL && is_rare(json_string_value(value))) {
+            kind->rare = json_string_value(value);
         }
     }
-    subject_put(&v->memory, kind, "set", set);
 }

@@ -7,21 +7,52 @@
 enum { SAMPLE_ROWS = 10000, FREE_TEXT_ROWS_MAX = 1000000, TABLES_PER_SAMPLE = 16 };
 enum { RARE_BYTES_MIN = 16, RARE_BYTES_MAX = 128 };
 
+/* The parsed command. It borrows from the JSON. */
+struct command {
+    const char *store, *name;
+    bool is_sql;
+    json_t *not_personal, *databases;
+    size_t kind_count;
+    struct value_kind {
+        const char *name, *of; /* `of` may be NULL */
+        const char *rare;      /* one of its ids that cannot occur by chance, or "" */
+        json_t *set;           /* owned; see dr_subject_probe.values */
+        bool is_id;
+    } * kind;
+};
+
+/* What the command says about a table. */
+struct mapped_table {
+    bool is_in_map;
+    const char *key, *ids;
+    int64_t kept;
+    json_t *kept_ids, *id_columns, *columns;
+};
+
+/* The search for one kind of value in one column. */
+struct probe {
+    const char *column;
+    const struct value_kind *kind;
+    json_t *when; /* owned; if it is a list, an item must meet one of its entries */
+    bool is_free; /* neither the map nor its name suggests the column */
+    bool is_number, is_list, is_binary;
+    int id_bytes;          /* a value of this length may be anybody's id */
+    int64_t items, strays; /* those found, and those of them that the map does not keep */
+};
+
 /* A table or collection that is searched. */
 struct target {
-    const json_t *table, *mapped; /* from the outline and from the command */
-    /* [{"column", "class", "kind", "when", "is_free", "is_list", "is_binary", "id_bytes", "items",
-     * "strays"}]. Neither the map nor its name suggests a free column. A value of "id_bytes" bytes
-     * in it may be anybody's id. Strays are the items that the map does not keep. */
-    json_t *probes;
+    const json_t *table; /* from the outline */
+    struct mapped_table mapped;
+    struct probe *probe;
+    size_t probe_count, probe_room;
     json_t *conditions; /* the SQL columns that a "when" needs, with their values in the last row */
     bool is_large, has_candidates, has_anybody, may_hide_rows; /* from the sample */
 };
 
 struct verifier {
     struct subject_search memory; /* only remembers a failure */
-    const json_t *command;
-    json_t *kinds; /* each gets "set", whose keys are its folded values, and one "rare" id if any */
+    struct command command;
     json_t *result;
     const struct dr_store_subject *traits;
     struct dr_sqldb *db;   /* NULL without SQL */
@@ -35,20 +66,17 @@ struct verifier {
     struct dr_str text, folded, id;
 };
 
-static inline json_t *of_kind(const struct verifier *v, const json_t *probe, const char *key)
-{
-    return json_object_get(json_object_get(v->kinds, dr_json_get_string(probe, "kind")), key);
-}
-
-/* Gives the kind its "set" and "rare". */
-void verify_fold_values(struct verifier *v, json_t *kind);
+/* Gives the kind its `set` and `rare`. */
+void verify_fold_values(struct verifier *v, struct value_kind *kind, const json_t *values);
 /* Whether the text holds a value of the probe's kind. */
-bool verify_holds(struct verifier *v, const json_t *probe, const char *data, size_t bytes);
+bool verify_holds(struct verifier *v, const struct probe *probe, const char *data, size_t bytes);
 /* The same for a list of ids, or bytes with text in them: tries each run between the separators. */
-bool verify_holds_entry(struct verifier *v, const json_t *probe, const char *data, size_t bytes);
+bool verify_holds_entry(struct verifier *v, const struct probe *probe, const char *data,
+                        size_t bytes);
 
 /* Appends to a list of the outline what only the map names, as copies of `blank`, which it takes.
  * So what is gone or hidden fails to be read, instead of being skipped. */
 void verify_add_missing(struct verifier *v, json_t *list, json_t *mapped, json_t *blank);
 /* Adds the table to v->target, unless there is nothing to look for in it. */
 void verify_add_target(struct verifier *v, const json_t *table, const json_t *mapped);
+void verify_target_fini(struct target *t);

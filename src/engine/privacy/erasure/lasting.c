@@ -11,6 +11,7 @@
 #include "engine/queue/later.h"
 
 #define LASTED "\nlasted" /* after a token in `bound`, with the time of the row that has */
+#define UNBOUND INT64_MAX
 
 bool erasure_row_is_masked(const struct dr_archived_row *row, const char *column)
 {
@@ -65,8 +66,6 @@ static bool add_token(struct erasure_item *item, const struct erasure_marks *m,
     return erasure_item_values(item, column, take_text, &time) &&
            dr_erasure_add_creation(key.data, time.data, out);
 }
-
-#define UNBOUND INT64_MAX
 
 /* Returns the text's time in `bound`, or UNBOUND. */
 static dr_wall_ms find_bound(const struct erasure_marks *m, const struct erasure_place *place,

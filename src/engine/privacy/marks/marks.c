@@ -168,7 +168,6 @@ static char *hash_identifiers(const struct dr_erasure_record *r, const char *key
 void dr_erasure_record_fini(struct dr_erasure_record *r)
 {
     json_decref(r->places);
-    r->places = NULL;
     erasure_sets_fini(&r->identifiers);
     erasure_sets_fini(&r->shared);
     erasure_sets_fini(&r->reused);
@@ -269,9 +268,8 @@ enum dr_code erasure_marks_reset(struct erasure_marks *m, struct dr_err *err)
 
 static struct erasure_marks *create_marks(dr_wall_ms until)
 {
-    struct erasure_marks *m = dr_malloc(sizeof *m);
-    *m = (struct erasure_marks){.arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX), .until = until};
-    return m;
+    struct erasure_marks m = {.arena = dr_arena_create(ERASURE_VALUE_BYTES_MAX), .until = until};
+    return dr_memdup(&m, sizeof m);
 }
 
 static bool is_subset(const struct erasure_sets *a, const struct erasure_sets *b)

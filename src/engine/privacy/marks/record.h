@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Makes and reads the record of an erasure. engine/privacy/erasure/erasure.h describes its life.
- * Calls block; any thread. */
+/* Makes and reads the record of an erasure (erasure/erasure.h). Calls block; any thread. */
 #pragma once
 
 #include "engine/privacy/marks/place.h"
