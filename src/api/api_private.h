@@ -144,7 +144,7 @@ struct dr_call {
 
 struct dr_route {
     struct dr_api_route_info info;
-    /* Fills status and reply, or fails with place set. */
+    /* Fills status and reply, or fails and sets the error's source. */
     enum dr_code (*run)(struct dr_call *c, struct dr_err *err);
     size_t body_bytes_max; /* 0: DR_API_BODY_BYTES_MAX */
     enum { BODY_NONE, BODY_MAY, BODY_MUST } body;
@@ -195,8 +195,8 @@ DR_MUST enum dr_code dr_api_submit_job(struct dr_call *c, json_t *job, struct dr
 DR_MUST enum dr_code dr_api_read_key(const struct dr_call *c, const char **key_out,
                                      struct dr_err *err);
 
-/* ops.c: stores a wish and answers 202 with the operation. `rollback` has the details of a
- * DR_WISH_ROLLBACK, or is NULL. */
+/* ops.c: stores the desired state, and answers 202 with the operation. `rollback` has the details
+ * of a DR_WISH_ROLLBACK, or is NULL. */
 struct dr_rollback;
 DR_MUST enum dr_code dr_api_answer_wish(struct dr_call *c, enum dr_wish wish,
                                         const struct dr_rollback *rollback, const char *reason,

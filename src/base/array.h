@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Arrays that grow by doubling. The caller keeps the pointer, the count and the room. */
+/* Arrays that grow by doubling. The caller keeps the pointer, the count and the capacity. */
 #pragma once
 
 #include <stddef.h>

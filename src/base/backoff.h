@@ -17,7 +17,7 @@ struct dr_backoff {
  */
 uint64_t dr_backoff_ms(const struct dr_backoff *b, uint32_t failures, uint64_t random);
 
-/* Wait up to `ms`, in slices, until `is_over(arg)` says so (may be NULL). True when it said so. */
+/* Sleeps up to `ms`, polling `is_over` (may be NULL). Returns true if that ended the wait. */
 bool dr_wait_ms(uint64_t ms, bool (*is_over)(void *arg), void *arg);
 
 /* 64 random bits from the kernel (splitmix on failure); not for secrets. */

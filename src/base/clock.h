@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Two clocks with two types, so that a date is never mixed with a duration base. */
+/* The wall clock and the monotonic clock. Their types differ, so that they are never mixed. */
 #pragma once
 
 #include <pthread.h>

@@ -8,7 +8,7 @@
 #include "base/err.h"
 
 void dr_discreet_begin(void); /* for the rest of the process */
-/* For a store's message or a row's key: `text`, or in a discreet process a placeholder. */
+/* For a store's message or a row's key: returns `text`, or a placeholder while redacting. */
 const char *dr_discreet(const char *text);
 /* Replaces the placeholder in `err` with the last text that this thread withheld, and forgets that
  * text. Returns whether `err`, which may be NULL, has changed. It must not be logged or stored

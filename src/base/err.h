@@ -75,7 +75,7 @@ void dr_err_clear(struct dr_err *err);
 /* Sets code and message, and returns the code. `err` may be NULL. */
 enum dr_code dr_fail(struct dr_err *err, enum dr_code code, const char *fmt, ...) DR_PRINTF(3, 4);
 
-/* Put "prefix: " in front of the message, so the text reads from general to particular. */
+/* Puts "prefix: " before the message, so that it reads from general to specific. */
 void dr_wrap(struct dr_err *err, const char *fmt, ...) DR_PRINTF(2, 3);
 
 /* For a library or a dr_try_* function that had no memory. Inline, so that compilers and analysers

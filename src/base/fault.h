@@ -13,9 +13,9 @@
 #include "base/err.h"
 
 #ifdef DROVER_FAULTS
-/* Pass the point `name`: DR_OK mostly, DR_IO or DR_FULL with a message when armed so. */
+/* Returns DR_OK, unless a test has armed the point `name` to fail with DR_IO or DR_FULL. */
 enum dr_code dr_fault_pass(const char *name, struct dr_err *err);
-/* Pass a point where an error makes no sense: only kill, stop and delay act. */
+/* A point that cannot return an error: only kill, stop and delay take effect. */
 void dr_fault_mark(const char *name);
 /* Arm from a string instead of the environment (unit tests); NULL disarms. */
 void dr_fault_arm(const char *spec);

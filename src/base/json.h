@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* JSON over jansson: strict reading with the place of a mistake, and a reader that reports the path
- * of a wrong field and refuses keys nobody asked for. json_t is jansson's. */
+/* JSON on top of jansson: a strict parser that reports line and column, and a reader that reports
+ * the path of an invalid field and rejects unknown keys. */
 #pragma once
 
 #include <jansson.h>
@@ -15,8 +15,8 @@
 
 enum { DR_JSON_KEYS_MAX = 64, DR_JSON_BYTES_MAX = 4 * 1024 * 1024, DR_JSON_DEPTH_MAX = 32 };
 
-/* Parse text; DR_INPUT with "name:line:column: what" on a mistake. Duplicate keys are refused.
- * Release with json_decref. */
+/* Parses text. DR_INPUT with "name:line:column: what" on a syntax error or a duplicate key. Release
+ * with json_decref. */
 DR_MUST enum dr_code dr_json_parse(const char *name, const char *text, size_t bytes, json_t **out,
                                    struct dr_err *err);
 /* The same for texts that may be larger than DR_JSON_BYTES_MAX. */
@@ -35,11 +35,11 @@ char *dr_json_text(const json_t *j);
 /* The same with the keys in their original order, which matters inside an adapter's documents. */
 char *dr_json_text_in_order(const json_t *j);
 
-/* Appends dr_json_text_in_order. `j` must not be NULL, nor hold text that was not checked. */
+/* Appends dr_json_text_in_order. `j` must not be NULL, and its strings must be valid UTF-8. */
 void dr_json_append(struct dr_str *out, const json_t *j);
 
-/* A member of an object that drover wrote or has checked. If it is missing or has another type,
- * these give NULL, 0 or false. So they do if `object` is NULL. Texts and members are borrowed. */
+/* Getters for an object that drover wrote or has checked. They return NULL, 0 or false if `object`
+ * is NULL, or if the member is missing or has another type. Results are borrowed. */
 const char *dr_json_get_text(const json_t *object, const char *key);
 const char *dr_json_get_string(const json_t *object, const char *key); /* "" instead of NULL */
 const char *dr_json_get_text_or(const json_t *object, const char *key, const char *otherwise);
@@ -63,8 +63,8 @@ void dr_json_increase(const json_t *object, const char *key, json_int_t amount);
 /* The time as dr_wall_text writes it, or JSON's null for 0. */
 json_t *dr_json_time(int64_t wall_ms);
 
-/* Reads one object: each get_* notes the key as known; dr_jr_finish refuses the others.
- * The first mistake sticks in `err` and later gets are no-ops, so callers check once. */
+/* Reads one object. Each getter records its key as known, and dr_jr_finish rejects the others. The
+ * first error stays in `err` and later getters do nothing, so callers check once. */
 struct dr_jr {
     const json_t *object;
     const char *path; /* "job" or "job.windows": borrowed, shown in messages */
@@ -75,8 +75,8 @@ struct dr_jr {
 };
 /* `j` must be an object, else DR_INPUT. */
 void dr_jr_init(struct dr_jr *r, const json_t *j, const char *path, struct dr_err *err);
-/* Each returns true when the key is present and right; the out value is untouched otherwise.
- * `is_required` makes absence a mistake. Strings are borrowed from the object. */
+/* Each returns true if the key is present and valid, and otherwise leaves its output alone. With
+ * `is_required`, a missing key is an error. Strings are borrowed from the object. */
 bool dr_jr_string(struct dr_jr *r, const char *key, bool is_required, const char **out);
 bool dr_jr_u64(struct dr_jr *r, const char *key, bool is_required, uint64_t min, uint64_t max,
                uint64_t *out);
@@ -102,11 +102,11 @@ bool dr_jr_span(struct dr_jr *r, const char *key, bool is_required, uint64_t uni
                 uint64_t max, uint64_t *units_out);
 /* A string or a whole number as dr_parse_date reads it, so 20190101 is a day either way. */
 bool dr_jr_date(struct dr_jr *r, const char *key, bool is_required, struct dr_date *out);
-/* For a key that was renamed: `old` if the object has only that, otherwise `key`. Both together are
- * a mistake. */
+/* For a renamed key: returns `old` if the object has only that, otherwise `key`. Having both is an
+ * error. */
 const char *dr_jr_spelling(struct dr_jr *r, const char *key, const char *old);
 bool dr_jr_is_known(const struct dr_jr *r, const char *key); /* it was asked for */
-/* Refuse unknown keys (naming the nearest known one) and return the first mistake's code. */
+/* Rejects unknown keys, suggesting the nearest known one. Returns the first error's code. */
 DR_MUST enum dr_code dr_jr_finish(struct dr_jr *r);
 
 static inline void dr_auto_json(json_t **p)

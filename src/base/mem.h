@@ -28,7 +28,7 @@ void dr_free(void *p);
 DR_MUST void *dr_try_malloc(size_t bytes);
 DR_MUST void *dr_try_calloc(size_t count, size_t bytes_each);
 DR_MUST void *dr_try_realloc(void *old, size_t bytes);
-/* Says that memory has run out, and ends the process. */
+/* Reports that memory has run out, and exits. */
 _Noreturn void dr_mem_exit(void);
 
 /* Releases a local variable's memory when its block ends, by calling dr_auto_KIND with its address:

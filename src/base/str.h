@@ -27,7 +27,7 @@ static inline void dr_auto_str(struct dr_str *p)
 void dr_str_clear(struct dr_str *s); /* keeps the memory */
 void dr_str_add(struct dr_str *s, const char *text);
 void dr_str_addn(struct dr_str *s, const void *data, size_t bytes);
-/* For a body that comes from outside. False, with nothing added, if there is no memory for it. */
+/* For data of unknown size. Returns false, and adds nothing, if memory runs out. */
 DR_MUST bool dr_str_try_add(struct dr_str *s, const void *data, size_t bytes);
 void dr_str_addc(struct dr_str *s, char c);
 void dr_str_addf(struct dr_str *s, const char *fmt, ...) DR_PRINTF(2, 3);

@@ -40,7 +40,7 @@ struct dr_url {
  * the options ends the password; without `has_options`, a ? is an ordinary character,
  * unless "password=" follows it. */
 struct dr_url dr_url_split(const char *text, bool has_options);
-/* Removes and returns what stands before the next `separator`. rest->at is NULL after the last. */
+/* Removes and returns the text before the next `separator`. rest->at is NULL after the last. */
 struct dr_url_part dr_url_next(struct dr_url_part *rest, char separator);
 bool dr_url_part_is(struct dr_url_part part, const char *text);
 /* Splits "host", "host:port" or "[v6]:port". *port is unchanged if none is given. Returns what is

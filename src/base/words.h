@@ -28,5 +28,5 @@ static inline bool dr_is_digit(int c)
 
 /* For qsort and bsearch on an array of strings. */
 int dr_compare_texts(const void *a, const void *b);
-/* Whether `list`, whose words are separated by spaces, has this one. */
+/* Whether the space-separated `list` contains this word. */
 bool dr_is_listed(const char *word, const char *list);

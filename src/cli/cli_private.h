@@ -141,7 +141,7 @@ bool dr_cli_has_kind_config(const struct dr_cli *c);
 const char *dr_cli_idempotency_key(const struct dr_cli *c);
 /* Whether the command is `run OP`. */
 bool dr_cli_names_operation(const struct dr_cli *c);
-/* Says that nobody does the work, and how to start it: with drover `verb` OP. */
+/* Says that no process is doing the work, and suggests drover `verb` OP. */
 void dr_cli_say_unowned(const struct dr_cli *c, const char *verb, int64_t op_id);
 struct dr_cli_reason {
     char text[DR_ERR_BYTES];
@@ -209,7 +209,7 @@ DR_MUST enum dr_code dr_cli_run_job(struct dr_cli *c, json_t *job, const char *n
 /* Writes the final status records if a crash prevented that. If another process owns the data
  * folder, that process writes them. */
 void dr_cli_catch_up_records(struct dr_cli *c);
-/* For a run with nothing due: does for archives and cleanups what its pool would have done. */
+/* For a run with nothing due: maintains archives and runs cleanups, as its pool would have. */
 void dr_cli_tend_archives(struct dr_cli *c);
 /* Closes the catalog and the queue, and gives up ownership. */
 void dr_cli_close_folder(struct dr_cli *c);
@@ -259,7 +259,7 @@ DR_MUST enum dr_code dr_cli_conclude(struct dr_cli *c, int64_t op_id, bool is_un
 /* --- report_cmd.c ----------------------------------------------------------------------------- */
 /* Whether the file of --report can be written; asked before anything is done. */
 DR_MUST enum dr_code dr_cli_check_report(struct dr_cli *c, struct dr_err *err);
-/* Keeps the report of an earlier run from standing for a command that has failed without one. */
+/* Replaces an earlier run's report when this command fails without writing one. */
 void dr_cli_report_failure(const struct dr_cli *c, const char *reason);
 /* These write the --report file, if any, for a dry run or a finished operation. A write error does
  * not replace a failing `rc` or `exit_code`. */
@@ -279,8 +279,7 @@ void dr_cli_log_plan(struct dr_cli *c, const struct dr_plan *plan);
 void dr_cli_log_begin(struct dr_cli *c, const char *kind, const char *target, int64_t op_id);
 void dr_cli_log_end(struct dr_cli *c, int64_t op_id, const char *status, dr_mono_ms begin);
 
-/* Print all operations once; *moving_out (may be NULL) says whether one of them is active. In
- * watch.c. */
+/* watch.c: prints all operations once. *moving_out (may be NULL): one of them is active. */
 DR_MUST enum dr_code dr_cli_print_ops(struct dr_cli *c, bool *moving_out, struct dr_err *err);
 
 DR_MUST enum dr_code dr_cli_conclude_watch(struct dr_cli *c, int64_t op_id, int *exit_out,

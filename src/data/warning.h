@@ -10,10 +10,10 @@
 #include "base/json.h"
 #include "base/mem.h"
 
-/* What is at stake, the gravest first. */
+/* What is at stake, most severe first. */
 enum dr_risk {
-    DR_RISK_LOSS,     /* data may go that was not meant, or may not come back */
-    DR_RISK_LEFTOVER, /* data that was meant may stay */
+    DR_RISK_LOSS,     /* unintended or unrecoverable deletion */
+    DR_RISK_LEFTOVER, /* selected data may stay */
     DR_RISK_SERVICE,  /* the job or the application may fail, wait or be slow */
     DR_RISK_NONE,
 };
@@ -103,7 +103,7 @@ struct dr_warning *dr_warn(struct dr_warnings *list, enum dr_warning_code code, 
 /* Both add copies, without looking for repetitions. */
 void dr_warnings_add(struct dr_warnings *list, const struct dr_warning *w);
 void dr_warnings_add_all(struct dr_warnings *list, const struct dr_warnings *from);
-/* The gravest first, and otherwise in the order in which they were added. */
+/* Sorts by severity, and otherwise keeps the order. */
 void dr_warnings_sort(struct dr_warnings *list);
 /* "one; two" in the list's arena, or NULL if the list is empty. */
 const char *dr_warnings_join(const struct dr_warnings *list);

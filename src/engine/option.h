@@ -28,7 +28,7 @@ enum dr_option_type {
     DR_OPT_ALIAS,           /* another spelling of the entry above; code sees only that entry */
 };
 
-/* What is true of a job key. */
+/* Properties of a job key. */
 enum dr_key_trait {
     /* What its value touches (care/access/README.md). Without one of these it needs `admin`. */
     DR_KEY_PLAIN = 1 << 0, /* nothing */
@@ -73,8 +73,8 @@ struct dr_option {
     /* An empty value means "none". Elsewhere it stays in the list and is refused: an unset shell
      * variable must not widen what is erased. */
     bool skips_empty;
-    /* Stands in for an option of a Python script: a unique beginning of its name is enough, the
-     * last value wins, and an empty value is ignored. */
+    /* Behaves like Python's optparse: a unique prefix of the name is enough, the last value wins,
+     * and an empty value is ignored. */
     bool is_optparse;
     bool is_question; /* read only by the form's `answer` */
 

@@ -30,8 +30,8 @@ struct dr_runner {
     bool obeys_choice; /* its undo can serve a restore (undo/choice.h) */
     bool needs_folder; /* it uses files in the data folder of its plan */
     bool needs_catalog;
-    /* It destroys nothing, or leaves out what its store holds (store/legal_hold.h). Any other
-     * runner is refused under a legal hold. */
+    /* It destroys nothing, or skips held items (store/legal_hold.h). Any other runner is refused
+     * under a legal hold. */
     bool obeys_legal_holds;
     /* Borrows `context` (may be NULL) and `store` (NULL for the URL "NAME:") until close. */
     enum dr_code (*open)(const struct dr_context *context, struct dr_store *store, void **impl_out,
@@ -76,7 +76,7 @@ DR_MUST enum dr_code dr_session_open(const struct dr_context *context,
 void dr_session_close(struct dr_session *s);          /* accepts a zeroed one */
 void dr_session_end_step(const struct dr_session *s); /* calls the runner's `end` */
 
-/* As their namesakes in store.h, answered by the runner or the store. */
+/* As the functions of the same names in store.h, answered by the runner or the store. */
 DR_MUST enum dr_code dr_session_health(const struct dr_session *s, const char *node,
                                        struct dr_health *out, struct dr_err *err);
 DR_MUST enum dr_code dr_session_check(const struct dr_session *s, const char *node,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sharded tables without a front, as a store whose collections are "main.TABLE". The catalog lies
- * on a higher floor, so the program lends it to this folder. */
+/* Sharded tables without a front, as a store whose collections are "main.TABLE". The catalog is in
+ * a higher layer, so the program passes it in. */
 #pragma once
 
 #include "base/json.h"
@@ -9,7 +9,7 @@
 #define DR_SHARDED_SCHEME "catalog"
 #define DR_SHARDED_URL DR_SHARDED_SCHEME ":tables"
 
-/* Followed by the owner, this begins the comment of every table that drover makes on a server. */
+/* The comment of every table that drover creates on a server: this prefix, then the owner. */
 #define DR_SHARD_STAMP "drover:"
 
 struct dr_sharded_catalog {

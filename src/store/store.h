@@ -4,7 +4,7 @@
  * A store is opened by URL. A handle belongs to one thread at a time; open one per thread. Calls
  * block for at most the budget plus one round trip. store.c is the thick wrapper: it checks
  * arguments, counts and times calls; adapters fill struct dr_store_ops. All adapters pass
- * tests/conform. Nobody else includes a client library.
+ * tests/conform, except where their description says why not. Nobody else uses a client library.
  *
  * Words: a *collection* is a table, collection or keyspace, named "database.name"; a *node* is the
  * shard that holds a part of it; a *chunk* is a half-open range of its shard key on one node. */
@@ -41,7 +41,7 @@ enum dr_store_can {
 
 enum dr_sharding { DR_UNSHARDED, DR_SHARDED_RANGE, DR_SHARDED_HASHED };
 
-/* How a range is walked; each names its order and so the cursor's meaning. */
+/* How a range is walked. This decides the order, and so the meaning of the cursor. */
 enum dr_access {
     DR_BY_SHARD_RANGE,
     DR_BY_SHARD_HASHED,
@@ -95,7 +95,7 @@ struct dr_collection {
     uint64_t epoch;        /* changes whenever the layout of this collection does */
     uint64_t rows_total;   /* all rows, all nodes */
     uint64_t rows_matched; /* rows the filter selects, all nodes */
-    uint64_t rows_held;    /* it would also select these, but for legal holds */
+    uint64_t rows_held;    /* also selected, but under a legal hold */
     uint64_t bytes_total;  /* 0: unknown */
     uint32_t index_count;
     const struct dr_index *index;
@@ -146,7 +146,7 @@ struct dr_survey {
     const char **node;
     uint32_t collection_count;
     struct dr_collection *collection;
-    const char *extra;         /* JSON text with facts in the adapter's own words, or NULL */
+    const char *extra;         /* adapter-specific facts as JSON text, or NULL */
     struct dr_sql_survey *sql; /* of an SQL purge by expression (sql/walk/survey.h), or NULL */
 };
 void dr_survey_destroy(struct dr_survey *s);
@@ -166,12 +166,12 @@ struct dr_range {
     const char *key[DR_KEY_PARTS_MAX];
     struct dr_bound from, upto;     /* DR_BY_SHARD_*; parts 0 otherwise */
     const struct dr_filter *filter; /* NULL: everything in the range */
-    const char *spec;               /* JSON text in the adapter's own words: what is selected, where
-                                       a filter cannot say it; NULL: nothing */
+    const char *spec;        /* an adapter-specific selection as JSON text, for what a filter cannot
+                                express; or NULL */
     bool is_spec_of_request; /* spec is the operation's request, stored once and not per step */
     uint64_t offset, length; /* DR_BY_KEYS: slice of the key sequence of `spec` */
     uint64_t epoch;          /* the layout the plan was made for */
-    bool is_live; /* matches written behind the walk may stay; otherwise it must end up empty */
+    bool is_live;            /* matches written after the walk has passed may stay */
     /* JSON text (store/mask.h), or NULL. An erase then masks the items, which need their
      * values, and a restore takes the masks off. To a probe, a masked item is absent. */
     const char *mask;
@@ -209,8 +209,7 @@ struct dr_budget {
 
 enum { DR_CURSOR_BYTES_MAX = 16 * 1024 };
 
-/* Opaque position: only the adapter that made it reads it; text-safe it is not. len 0: the start.
- */
+/* An opaque position, which only its adapter reads. May contain any bytes. len 0: the start. */
 struct dr_cursor {
     uint32_t len;
     uint8_t data[DR_CURSOR_BYTES_MAX];
@@ -224,7 +223,7 @@ struct dr_item {
     /* Set by the call that got the batch. */
     /* erase: this call did not remove it; probe: it is there; a restore of GridFS: it was there */
     bool has_stayed;
-    const struct dr_reject *reject; /* restore: why it is not back; NULL: it is there, equal */
+    const struct dr_reject *reject; /* restore: why it failed; NULL on success */
 };
 
 struct dr_batch {
@@ -237,15 +236,15 @@ struct dr_batch {
     uint64_t bytes;   /* keys and values */
     uint64_t looked;  /* candidates looked at, when more than count: generated keys that are not
                          there, keys scanned that do not match; 0: as many as count */
-    bool is_end;      /* nothing of the range lies behind this batch */
+    bool is_end;      /* the range has no items after this batch */
     bool is_layered;  /* erasing items uncovers others for the next pass, as in a tree */
     bool may_read_on; /* the next batch may be read or taken before this one is erased */
     bool is_sparse;   /* another index found its items, so any number of others may lie between */
     struct dr_cursor after; /* where the next scan goes on */
-    uint64_t read_mark;     /* adapter's own: state of the node when this was read */
-    double scanned;     /* share of the range behind `after`, where only a scan can tell; or 0 */
+    uint64_t read_mark;     /* adapter-specific: the node's state at this read */
+    double scanned;         /* share of the range read so far, if only a scan can tell; or 0 */
     uint64_t search_us; /* with `scanned`: how much of the call's time went into finding items */
-    bool is_proven;     /* the store's acknowledgements spare the check a full read */
+    bool is_proven;     /* the store's acknowledgements make a full verification needless */
     bool is_suspect;    /* for the probe of an update: the values of its rows prove nothing */
     uint64_t unclear;   /* candidates that may be meant but could not be parsed; they stay */
     const char *unclear_example; /* the first of them, in the arena */
@@ -269,15 +268,15 @@ DR_MUST enum dr_code dr_batch_reject(const struct dr_batch *b, uint64_t i,
                                      struct dr_err *err);
 
 struct dr_tally {
-    uint64_t erased;    /* removed by this very call */
+    uint64_t erased;    /* removed by this call */
     uint64_t absent;    /* were not there */
     uint64_t changed;   /* there, but no longer what was read (or no longer selected): left alone */
-    uint64_t restored;  /* put back by this very call */
+    uint64_t restored;  /* restored by this call */
     uint64_t same;      /* restore/probe: there already, identical */
-    uint64_t expired;   /* restore: those of `same` that are absent because their time is over */
+    uint64_t expired;   /* restore: expired items, which also count as `same` */
     uint64_t conflicts; /* restore: something else is there now, left alone */
     uint64_t misfits;   /* restore: rejected for any other cause */
-    uint64_t witnesses; /* probe: those of `same` that speak against a commit of their batch */
+    uint64_t witnesses; /* probe: unchanged items, which show that the batch did not commit */
     bool is_undone;     /* an erase that failed: it has certainly removed nothing */
 };
 
@@ -295,13 +294,13 @@ struct dr_store_identity {
     char hosts[DR_STORE_IDENTITY_BYTES];
 };
 
-/* The question and the answers of dr_store_check_undo. */
+/* Arguments and results of dr_store_check_undo. */
 struct dr_undo_check {
     bool is_erased;    /* the range was walked to its end; otherwise it is being planned */
     bool is_recreated; /* the undo also creates the collection */
     bool may_rehearse;
     uint64_t rehearsed;           /* out: items that were erased and restored, and found equal */
-    char obstacle[200];           /* out: why none was; "" if the store never rehearses */
+    char obstacle[200];           /* out: why nothing was rehearsed; "" if the store never does */
     struct dr_warnings *warnings; /* for the plan, or NULL */
     json_t *examples; /* gets an update's rows as {"key": TEXT, "before", "after"}; or NULL */
     char misfit[400]; /* out: why an item did not come back, if the range allows that; or "" */
@@ -324,7 +323,7 @@ struct dr_take {
     bool is_full;           /* out: items_max has ended the batch, even if it has fewer */
 };
 
-/* Reading of a node's health; it expires, and without one the work waits. */
+/* A node's health. A reading expires, and work waits until there is a new one. */
 struct dr_health {
     bool is_ok;
     enum dr_brake brake;   /* when not ok */
@@ -340,8 +339,7 @@ struct dr_table_size; /* store/relational.h */
 struct dr_store; /* opaque handle */
 
 struct dr_store_ops {
-    const char *scheme; /* "sqlite", "redis", ... */
-    uint32_t can;       /* DR_CAN_* */
+    uint32_t can; /* DR_CAN_* */
     enum dr_code (*open)(const char *url, void **impl_out, struct dr_err *err);
     void (*close)(void *impl); /* accepts NULL */
     enum dr_code (*survey)(void *impl, const char *database, const struct dr_filter *filter,
@@ -387,13 +385,12 @@ struct dr_store_ops {
     enum dr_legacy_form legacy;
     /* Instead of `run`, for a store that has commands of its own. */
     enum dr_code (*command)(void *impl, const char *node, const char *text, struct dr_err *err);
-    /* Write down, outside drover, how far an operation is; NULL where a store has no such place. */
+    /* Writes an operation's progress into the store; see dr_store_publish. Optional. */
     enum dr_code (*publish)(void *impl, const char *spec, const char *state, struct dr_err *err);
-    /* Survey by the adapter's own description; NULL where filters say it all. */
+    /* Surveys by an adapter-specific selection. NULL if filters are enough. */
     enum dr_code (*survey_spec)(void *impl, const char *spec, struct dr_survey *survey,
                                 struct dr_err *err);
-    /* Would this text be understood, and can it be done now? See dr_store_check; NULL: nobody can
-     * tell beforehand. */
+    /* Validates a text for `command`; see dr_store_check. Optional. */
     enum dr_code (*check)(void *impl, const char *node, const char *text, bool is_now,
                           struct dr_err *err);
     /* Appends to `tables` as sql/table/outline.h describes. */
@@ -409,13 +406,6 @@ DR_MUST enum dr_code dr_store_open(const char *url, struct dr_store **out, struc
 void dr_store_close(struct dr_store *s); /* accepts NULL */
 uint32_t dr_store_can(const struct dr_store *s);
 
-struct dr_adapter {
-    const char *scheme;
-    const struct dr_store_ops *(*ops)(void); /* called each time that a store is opened */
-    bool is_unlisted;                        /* users never type its scheme */
-};
-/* Call it before any thread starts. */
-void dr_store_register(struct dr_adapter adapter);
 /* The schemes that users can type, separated by spaces. */
 const char *dr_store_schemes(void);
 
@@ -447,12 +437,10 @@ DR_MUST enum dr_code dr_store_gauge(struct dr_store *s, const char *collection, 
 /* Exact number of items of the range. DR_UNSUPPORTED without DR_CAN_COUNT. */
 DR_MUST enum dr_code dr_store_count(struct dr_store *s, const struct dr_range *range,
                                     uint64_t *rows_out, struct dr_err *err);
-/* Read the next items of the range after `from`. The batch is reset first. An empty batch without
- * is_end is possible only with looked > 0: candidates were looked at and none is there. An empty
- * batch with is_end says the range holds nothing more behind the cursor. Only whole, selected items
- * of the range are given: NULL keys belong to the chunk that starts at MIN; in a hashed chunk each
- * item's hash is computed on our side and an item whose stored hash lies is DR_CORRUPT, never
- * skipped. */
+/* Resets the batch, and reads the next selected items after `from`. An empty batch has is_end if
+ * the range is exhausted, or else looked > 0: candidates were tried, and none exists. Items are
+ * always whole. NULL keys belong to the chunk that starts at MIN. In a hashed chunk drover computes
+ * each item's hash, and a stored hash that differs is DR_CORRUPT, never skipped. */
 DR_MUST enum dr_code dr_store_scan(struct dr_store *s, const struct dr_range *range,
                                    const struct dr_budget *budget, const struct dr_cursor *from,
                                    struct dr_batch *batch, struct dr_err *err);
@@ -492,10 +480,10 @@ void dr_store_rest(struct dr_store *s);
 DR_MUST enum dr_code dr_store_probe(struct dr_store *s, const struct dr_range *range,
                                     const struct dr_batch *batch, struct dr_tally *tally_out,
                                     struct dr_err *err);
-/* Put items back without overwriting or displacing anything, and read them back: tally.restored,
- * .same (identical one is there: repeating is harmless), .conflicts and .misfits. Each conflict and
- * misfit gets a `reject`, and never holds back the other items. Only range->node, ->collection and
- * ->restore matter. What no item is to blame for, such as a missing privilege, is an error. */
+/* Restores items without overwriting anything, and reads them back. Counts tally.restored, .same
+ * (an identical item exists, so repeating is harmless), .conflicts and .misfits. Each conflict and
+ * misfit gets a `reject`, and does not block other items. Only range->node, ->collection and
+ * ->restore are used. A failure that no item causes, such as a missing privilege, is an error. */
 DR_MUST enum dr_code dr_store_restore(struct dr_store *s, const struct dr_range *range,
                                       const struct dr_batch *batch, struct dr_tally *tally_out,
                                       struct dr_err *err);
@@ -508,7 +496,7 @@ DR_MUST enum dr_code dr_store_identify(struct dr_store *s, const char *node,
  * items were left, because a scan with values leaves out those that could not come back. */
 DR_MUST enum dr_code dr_store_check_undo(struct dr_store *s, const struct dr_range *range,
                                          struct dr_undo_check *check, struct dr_err *err);
-/* Decodes a step's commands and runs them on a node. What is already so counts as done. */
+/* Decodes a step's commands and runs them on a node. They are idempotent. */
 DR_MUST enum dr_code dr_store_command(struct dr_store *s, const char *node, const char *text,
                                       struct dr_err *err);
 /* The same for the commands that undo a step. `how` may be NULL. */

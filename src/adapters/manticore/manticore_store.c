@@ -62,7 +62,6 @@ static enum dr_code change(void *impl, const struct dr_range *range, const struc
 const struct dr_store_ops *dr_store_manticore_ops(void)
 {
     static const struct dr_store_ops ops = {
-        .scheme = "manticore",
         .can = DR_CAN_COMMAND,
         .open = open_store,
         .close = close_store,

@@ -37,7 +37,6 @@ static void rest(void *impl)
 }
 
 static const struct dr_store_ops ops = {
-    .scheme = "mongodb",
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
            DR_CAN_BROADCAST | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_ROUTE,
     .open = open_store,

@@ -71,7 +71,7 @@ void mongodb_move_print(const struct mongodb_move *move, char *to, size_t to_byt
  * trouble. */
 DR_MUST enum dr_code mongodb_watch(struct mongodb_store *s, const struct dr_range *r,
                                    struct dr_err *err);
-/* Read the shard's own numbers, into why_unreadable or *out; never fails. */
+/* Reads the shard's health into *out, or the error into why_unreadable. Never fails. */
 void mongodb_shard_health(struct mongodb_store *s, struct mongodb_shard *shard,
                           struct dr_health *out);
 
@@ -94,11 +94,11 @@ struct mongodb_count_wish {
     uint64_t total;
 };
 const char *mongodb_use_name(const struct mongodb_use *u);
-/* How the documents that match are best found in s->coll, and how many they are. */
+/* Chooses how to find the matching documents of s->coll, and counts them. */
 DR_MUST enum dr_code mongodb_use_choose(struct mongodb_store *s,
                                         const struct mongodb_count_wish *wish,
                                         struct mongodb_use *out, struct dr_err *err);
-/* Can the chunk hold documents that match? True whenever that is not sure. */
+/* Whether the chunk may contain matching documents. True if unknown. */
 bool mongodb_chunk_can_match(const struct mongodb_coll *c, const bson_t *query, bool has_collation,
                              const bson_t *chunk);
 
@@ -139,7 +139,7 @@ void mongodb_print_fingerprints(const struct mongodb_coll *c, const bson_t *list
                                 const bson_t *indexes, struct dr_str *out);
 
 /* ---- survey_chunks.c ---- */
-/* What a survey wants to know of one collection's chunks. */
+/* Which facts about a collection's chunks a survey needs. */
 struct mongodb_chunk_wish {
     const bson_t *query; /* only chunks that can match, when `is_pruned` */
     bool is_pruned;

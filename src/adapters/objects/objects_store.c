@@ -159,7 +159,6 @@ const struct dr_store_ops *dr_store_objects_ops(void)
     static const struct dr_legal_ops legal = {
         .examine = objects_examine, .count = objects_count_hold, .use = use_holds};
     static const struct dr_store_ops ops = {
-        .scheme = "s3",
         .can = DR_CAN_SCAN | DR_CAN_COUNT | DR_CAN_RESTORE,
         .open = open_store,
         .close = close_store,

@@ -111,7 +111,6 @@ static enum dr_code identify(void *impl, const char *node, struct dr_store_ident
 const struct dr_store_ops *dr_store_qdrant_ops(void)
 {
     static const struct dr_store_ops ops = {
-        .scheme = "http",
         .can = DR_CAN_SCAN | DR_CAN_SHARD_RANGE | DR_CAN_COUNT | DR_CAN_RESTORE,
         .open = open_store,
         .close = close_store,

@@ -129,7 +129,7 @@ struct redis_room {
     uint64_t keys, expiring_keys; /* of the database */
     uint64_t evicted_keys;
     dr_mono_ms read_at;
-    dr_mono_ms short_until; /* room was short a moment ago, so waiting again is pointless */
+    dr_mono_ms short_until; /* memory was low just now, so do not wait again */
     uint32_t suspicion;     /* grows when writing does not add to the number of keys */
     int64_t written_keys;   /* DBSIZE after the last such write */
     dr_mono_ms written_at;
@@ -215,7 +215,7 @@ struct redis_store {
     bool is_table_fresh;
     uint16_t owner[REDIS_SLOTS]; /* index of the node + 1; 0: nobody */
     uint64_t table_hash;
-    uint64_t redirects; /* counts followed redirections: "did one happen meanwhile?" */
+    uint64_t redirects; /* redirections followed so far */
     uint64_t mark;      /* number of the last read that watched */
     uint64_t watched;   /* how many of its items, from the first on, are watched */
     struct dr_arena *scratch;
@@ -225,7 +225,7 @@ struct redis_store {
     struct dr_batch *rest; /* keys that SCAN has found and no batch has taken yet */
     uint64_t rest_from;    /* its first item not given yet */
     uint64_t rest_mark;    /* random: the cursor that may claim it */
-    char rest_next[24];    /* SCAN's cursor behind them */
+    char rest_next[24];    /* SCAN's cursor after them */
 };
 
 /* One command and its reply. Stand-alone servers ignore the slot. */
@@ -277,7 +277,7 @@ DR_MUST enum dr_code redis_receive(struct redis_node *n, bool is_write, redisRep
 DR_MUST enum dr_code redis_receive_transaction(struct redis_node *n, size_t count,
                                                redisReply **refusal_out, redisReply **exec_out,
                                                struct dr_err *err);
-/* One command of plain words on one node; error replies are given, not judged. */
+/* Sends one command to one node. The caller handles error replies. */
 DR_MUST enum dr_code redis_ask(struct redis_node *n, redisReply **out, struct dr_err *err, int argc,
                                const char **argv);
 bool redis_is_error(const redisReply *r, const char *prefix); /* prefix "" : any */
@@ -328,7 +328,7 @@ void redis_slots_hash(const struct redis_store *s, char out[REDIS_HASH_BYTES]);
 void redis_servers_hash(struct redis_store *s, char out[REDIS_HASH_BYTES]);
 /* Whether acknowledgements will do, provided that the servers stay the same. Asks no server. */
 bool redis_expects_proof(const struct dr_range *range, const struct redis_spec *p);
-/* Whether the replies to this range's deletions still hold, so that a spot check is enough. */
+/* Whether the replies to this range's deletions are still valid, so a spot check is enough. */
 bool redis_is_proven(struct redis_store *s, const struct dr_range *range,
                      const struct redis_spec *p);
 
@@ -361,13 +361,13 @@ uint32_t redis_primaries(const struct redis_store *s, uint16_t *out);
 bool redis_is_primary(const struct redis_store *s, const char *name);
 
 /* ---- exchange.c ---- */
-/* Send the calls in pipelines and read all replies; redirections are followed. Error replies stay
- * in call->reply for the caller, who knows what they mean for it. `write_point` names the fault
- * point behind sending a change; NULL: the calls only read. */
+/* Sends the calls in pipelines, reads all replies and follows redirections. Error replies stay in
+ * call->reply for the caller. `write_point` names the fault point after a change is sent; NULL if
+ * the calls only read. */
 DR_MUST enum dr_code redis_exchange(struct redis_store *s, const char *node,
                                     struct redis_call *call, size_t count, const char *write_point,
                                     struct dr_err *err);
-/* Push what is buffered onto the wire, so that a fault point behind it means "sent". */
+/* Sends what is buffered, so that a fault point after it means "sent". */
 void redis_flush(struct redis_node *n);
 void redis_calls_free(struct redis_call *call, size_t count);
 /* A command on `key_count` keys, from the scratch arena, with room for five more words. */
@@ -535,7 +535,7 @@ DR_MUST enum dr_code redis_read_pages(struct redis_store *s, struct redis_node *
                                       struct dr_batch *batch, struct dr_err *err);
 
 /* ---- shrink.c ---- */
-/* Remove a big collection in small steps. The key is ours already (renamed away or unwanted). */
+/* Deletes a big collection in small steps. The key must be renamed or unwanted already. */
 DR_MUST enum dr_code redis_shrink(struct redis_node *n, const void *key, size_t key_bytes,
                                   const char *type, struct dr_err *err);
 /* "KEY:drover-PURPOSE-NUMBER" in the scratch arena, with the first number from `number` on that
@@ -561,8 +561,8 @@ DR_MUST enum dr_code redis_scan_all(struct redis_store *s, const struct dr_range
 /* A walk that visits all primaries, whatever node the range names. */
 DR_MUST enum dr_code redis_scan_whole(struct redis_store *s, struct dr_cursor *out,
                                       struct dr_err *err);
-/* Add those of the items that are there, as budget and spec want them. *taken_out: how many of the
- * items were dealt with before the bytes ran out. */
+/* Adds the items that exist, as budget and spec require. *taken_out: how many items were processed
+ * before the byte limit. */
 DR_MUST enum dr_code redis_take(struct redis_store *s, const struct dr_range *range,
                                 const struct redis_spec *p, const struct dr_budget *budget,
                                 const struct dr_item *item, size_t count, struct dr_batch *batch,

@@ -78,7 +78,6 @@ static enum dr_code read_epoch(void *impl, const char *collection, uint64_t *epo
 }
 
 static const struct dr_store_ops ops = {
-    .scheme = "redis",
     .can = DR_CAN_KEY_LIST | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_COUNT | DR_CAN_COMMAND,
     .open = open_store,
     .close = close_store,

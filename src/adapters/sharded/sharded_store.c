@@ -82,7 +82,6 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
 const struct dr_store_ops *dr_store_sharded_ops(void)
 {
     static const struct dr_store_ops ops = {
-        .scheme = DR_SHARDED_SCHEME,
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_RESTORE | DR_CAN_WITNESS | DR_CAN_COUNT,
         .open = open_store,
         .close = close_store,

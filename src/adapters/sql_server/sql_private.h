@@ -47,7 +47,7 @@ struct sql_store_column {
     const char *param; /* the placeholder in a comparison: "?" with its casts */
     const char *rank; /* ENUM, SET, BIT: stands for the number that a value is sorted by, or NULL */
     const char *read; /* gives the archived value; NULL: there is none */
-    uint32_t archived_at; /* its place in an archived row */
+    uint32_t archived_at; /* its index in an archived row */
     enum sql_store_class class;
     bool is_nullable;
     bool is_generated;
@@ -154,7 +154,7 @@ struct sql_store {
     uint64_t flow_percent_max;
     int64_t flow_paused_ns;  /* Galera's total at the last reading */
     dr_mono_ms flow_read_at; /* 0: there was none */
-    uint64_t holds_back;     /* 0: not even beside other clients */
+    uint64_t holds_back;     /* 0: never yield to other clients */
     struct sql_store_clients clients;
     uint32_t replica_count;
     struct sql_store_replica replica[SQL_STORE_REPLICAS_MAX];
@@ -244,7 +244,7 @@ struct sql_store_walk {
     const struct dr_filter *filter;
     struct dr_purge_spec spec;
     const char *restorable; /* a further condition, for rows that are archived; or NULL */
-    const struct sql_store_index *index; /* what is followed; NULL: no order at all */
+    const struct sql_store_index *index; /* the index to follow; NULL: no order */
     uint32_t ref_count;                  /* columns rows are ordered by, identity last */
     int ref[2 * DR_KEY_PARTS_MAX];
     bool is_by_key;         /* the order is the identity's own, and `index` gives it */
@@ -296,24 +296,24 @@ enum dr_code sql_store_scan(void *impl, const struct dr_range *r, const struct d
 enum dr_code sql_store_find_node(const char *node, struct dr_err *err);
 
 /* ---- place.c: where a walk stands ---- */
-/* After all rows that begin with these values, or with `is_before` in front of them. */
+/* A position after all rows that begin with these values, or with `is_before` before them. */
 struct sql_store_place {
     struct dr_value at[2 * DR_KEY_PARTS_MAX + 1];
     uint32_t count; /* 0: the start */
     bool is_before;
 };
-/* `from` may be NULL. The values point into it. DR_CORRUPT if it is not a place of this walk. */
+/* `from` may be NULL. The values point into it. DR_CORRUPT for a cursor of another walk. */
 enum dr_code sql_store_place_read(const struct sql_store_walk *w, const struct dr_cursor *from,
                                   struct sql_store_place *out, struct dr_err *err);
 /* False if it is too long for a cursor. */
 bool sql_store_place_write(const struct sql_store_walk *w, const struct sql_store_place *p,
                            struct dr_cursor *out);
-/* The rows after a place lie in this many ranges of the index. */
+/* How many index ranges the rows after this position need. */
 uint32_t sql_store_place_ranges(const struct sql_store_place *p);
 /* Adds one of these ranges. If it must be empty, adds nothing and returns false. */
 bool sql_store_add_behind(struct dr_sql_script *q, const struct sql_store_walk *w,
                           const struct sql_store_place *p, uint32_t number, bool *is_first);
-/* Adds "column < value" or "<=" in the order of the index, where NULL has a place too. */
+/* Adds "column < value" or "<=" in the order of the index, which also sorts NULL. */
 void sql_store_add_less(struct dr_sql_script *q, const struct sql_store_column *c,
                         const struct dr_value *v, bool or_equal);
 
@@ -367,10 +367,10 @@ struct sql_store_change {
     struct sql_store_walk walk;
     struct sql_store_table *table;
     struct dr_value *key;        /* key_count values of each item */
-    uint64_t *sorted;            /* the items, with each double after the first of its key */
+    uint64_t *sorted;            /* the items; duplicates follow the first of their key */
     struct dr_set keys;          /* each with the number of its first item, plus 1 */
     enum sql_store_state *state; /* of each item */
-    bool *is_double;             /* the same key stands earlier in the batch */
+    bool *is_double;             /* the same key occurs earlier in the batch */
     struct dr_str text;
     struct dr_str key_text;
     uint64_t strangers; /* rows whose key is equal in its collation but not in bytes */
@@ -398,7 +398,7 @@ static inline void dr_auto_change(struct sql_store_change *c)
 /* Finds the first item with this key. */
 bool sql_store_find_item(const struct sql_store_change *c, const void *key, size_t len,
                          uint64_t *at_out);
-/* Copies the items of `pick` that are in `state` to `left`, without doubles, and counts them. */
+/* Copies the items of `pick` that are in `state` to `left`, without duplicates; counts them. */
 uint64_t sql_store_pick(const struct sql_store_change *c, enum sql_store_state state,
                         const uint64_t *pick, uint64_t count, uint64_t *left);
 enum sql_store_look { SQL_STORE_LOOK, SQL_STORE_LOOK_LOCK };
@@ -413,7 +413,7 @@ void sql_store_add_look(struct sql_store_change *c, struct dr_sql_script *q);
 enum dr_code sql_store_take_look(void *arg, const struct dr_value *value, uint32_t count,
                                  struct dr_err *err);
 uint64_t sql_store_keys_each(const struct sql_store_change *c); /* of one statement */
-/* Copy the states of keys to the items that name them again. */
+/* Gives each duplicate item the state of the first item with its key. */
 void sql_store_settle_doubles(struct sql_store_change *c);
 
 /* ---- locks.c ---- */
@@ -572,7 +572,7 @@ enum sql_store_brake {
     SQL_STORE_BRAKE_WAITS = 1 << 5,
     SQL_STORE_BRAKE_FLOW = 1 << 6,
 };
-/* What was read; -1 where there is nothing to read. */
+/* The server's health figures; -1 where one is not available. */
 struct sql_store_vitals {
     bool is_read_only;
     bool is_replica_down; /* a replica that cannot be asked, or does not replicate */

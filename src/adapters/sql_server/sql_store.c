@@ -165,9 +165,8 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
     return dr_sql_gauge(((struct sql_store *)impl)->db, query, out, err);
 }
 
-#define OPS(name, legacy_form, shard_ops)                                                          \
+#define OPS(legacy_form, shard_ops)                                                                \
     {                                                                                              \
-        .scheme = (name),                                                                          \
         .can = DR_CAN_INDEX | DR_CAN_SCAN | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |  \
                DR_CAN_WITNESS | DR_CAN_COUNT,                                                      \
         .open = open_store, .close = close_store, .survey = sql_store_survey, .epoch = read_epoch, \
@@ -181,13 +180,12 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
 
 const struct dr_store_ops *dr_store_mysql_ops(void)
 {
-    static const struct dr_store_ops ops = OPS("mysql", DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
+    static const struct dr_store_ops ops = OPS(DR_LEGACY_MARIADB, &sql_shard_ops_mariadb);
     return &ops;
 }
 
 const struct dr_store_ops *dr_store_postgres_ops(void)
 {
-    static const struct dr_store_ops ops =
-        OPS("postgres", DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
+    static const struct dr_store_ops ops = OPS(DR_LEGACY_POSTGRES, &sql_shard_ops_postgres);
     return &ops;
 }

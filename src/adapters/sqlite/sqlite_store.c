@@ -201,7 +201,6 @@ static enum dr_code gauge(void *impl, const char *collection, const char *query,
 }
 
 static const struct dr_store_ops ops = {
-    .scheme = "sqlite",
     .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
            DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE | DR_CAN_WITNESS |
            DR_CAN_COUNT,

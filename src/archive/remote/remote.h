@@ -16,11 +16,11 @@ DR_MUST enum dr_code dr_remote_parse_url(const char *url, char out[DR_REMOTE_URL
 /* Writes, reads, lists and removes a small object. */
 DR_MUST enum dr_code dr_remote_check(const char *url, struct dr_err *err);
 
-/* The repository for the operation that the place names; it answers for every "op-N/". Sends
- * nothing. The process keeps one client for each URL. */
+/* The repository of the operation at that location; it answers for every "op-N/". Sends nothing.
+ * The process keeps one client for each URL. */
 struct dr_repository dr_remote_repository(const char *url, const struct dr_archive_location *place);
 /* Visits the operations' folders, until a visit fails. `url` may also name the folder of one
- * installation or operation. Only the place's repository, installation and op_uid are set. */
+ * installation or operation. Only the location's repository, installation and op_uid are set. */
 typedef enum dr_code (*dr_remote_visit)(void *arg, const struct dr_archive_location *place,
                                         struct dr_err *err);
 DR_MUST enum dr_code dr_remote_each_folder(const char *url, dr_remote_visit visit, void *arg,
@@ -35,7 +35,7 @@ DR_MUST enum dr_code dr_remote_remove_older(const struct dr_repository *r, const
 
 /* Follows the requests of one thread. */
 struct dr_remote_watcher {
-    /* Asked before a segment is first written, or removed. DR_OK: this thread holds its step. */
+    /* Called before a segment is first written or removed. DR_OK: the lease is still valid. */
     enum dr_code (*still_mine)(void *arg, struct dr_err *err);
     /* Called every second while a request is late, and with NULL when it has ended. */
     void (*tell_wait)(void *arg, const char *reason);

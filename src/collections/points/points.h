@@ -152,7 +152,7 @@ struct read_plan {
     char why[256];
 };
 
-/* Until each target has been read, by one state of the catalog. DR_STALE: again by a newer one. */
+/* Reads all targets under one version of the catalog. After DR_STALE, retry with a newer one. */
 enum dr_code dr_points_gather(struct read_plan *p, struct dr_err *err);
 
 /* --- local.c, read.c --- */
@@ -176,7 +176,7 @@ struct comparison {
 };
 /* Compares the next range and takes what the other replica has newer. DR_UNREACHABLE: no answer. */
 enum dr_code dr_compare_step(struct dr_cluster *c, struct comparison *m, struct dr_err *err);
-/* The other direction: has `peer_id` take the next step against this peer's replica. */
+/* The other direction: asks `peer_id` to compare its next range with this peer's replica. */
 enum dr_code dr_compare_verify(struct dr_cluster *c, struct comparison *m, struct dr_err *err);
 void dr_compare_answer(struct dr_cluster *c, const json_t *body, struct dr_cluster_reply *reply);
 void dr_compare_verify_here(struct dr_cluster *c, const json_t *body,
@@ -189,10 +189,10 @@ void dr_transfer_fini(struct dr_cluster *c);
 /* Proposes "finish_transfer" or "abort_transfer". DR_NOT_FOUND: the transfer has ended. */
 enum dr_code dr_transfer_end(struct dr_cluster *c, const struct dr_collection_info *info,
                              const char *op, const struct dr_transfer *t, struct dr_err *err);
-/* "shards/empty" here: the replica in Recovery that is about to be filled begins with nothing. */
+/* Handles "shards/empty": clears the replica in Recovery before it is filled. */
 void dr_transfer_empty_here(struct dr_cluster *c, const json_t *body,
                             struct dr_cluster_reply *reply);
-/* Dead replicas here ask to be filled again. True: more wait for their turn. */
+/* Requests transfers for this peer's dead replicas. Returns true if more are waiting. */
 bool dr_transfer_heal(struct dr_cluster *c, const struct dr_catalog *cat);
 /* Remove files of shards that left between two states; clean those whose ring changed. False: some
  * are in use, so look again. */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* How operations and steps look, as JSON and for people. Any thread. */
+/* Formats operations and steps, as JSON and for people. Any thread. */
 #pragma once
 
 #include <stdbool.h>
@@ -28,7 +28,7 @@ void dr_show_op_line(struct dr_queue *q, const struct dr_op *op, dr_wall_ms now,
                      struct dr_str *out);
 
 #define DR_SHOW_INTERRUPTED "interrupted"
-/* It has begun and has work left, but no process does that work, as after a kill or Ctrl-C. */
+/* Whether it is unfinished and no process works on it, as after a kill or Ctrl-C. */
 bool dr_show_is_interrupted(struct dr_queue *q, const struct dr_op *op);
 #define DR_SHOW_YIELDING "yielding to the application; to go faster: drover tune %lld %s"
 /* While it yields, the option that makes it faster; else NULL. `q` may be NULL. */
@@ -50,11 +50,11 @@ char *dr_show_when(dr_wall_ms at, char *buf, size_t buf_bytes);
 /* A text as JSON, NULL as null. Some were cut to fit a column, perhaps inside a character: then it
  * is shown in ASCII so that the rest can still be shown. */
 json_t *dr_show_text_json(const char *text);
-/* It has done something, and a rollback would be accepted. */
+/* Whether it has changed something, and a rollback would be accepted. */
 bool dr_show_is_undo_possible(struct dr_queue *q, const struct dr_op *op);
 /* False for an operation made of commands, such as the drop of a table. */
 bool dr_show_has_count(const struct dr_op *op);
-/* It is irreversible, but has not come to its final step, so a rollback is still accepted. */
+/* Whether an irreversible operation has not reached its final step, and can still be undone. */
 bool dr_show_is_undo_still_open(struct dr_queue *q, const struct dr_op *op);
 /* Undo counts down what was done; everything else counts up. */
 void dr_show_progress_of(const struct dr_op *op, uint64_t *done_out, uint64_t *total_out);
@@ -64,5 +64,5 @@ uint64_t dr_show_not_restored(const struct dr_op *op);
 enum { DR_SHOW_COUNTS_BYTES = 256 };
 /* ", 5 put back, 1 conflict", with misfits and damage; zeros are left out. Returns `buf`. */
 const char *dr_show_undo_counts(const struct dr_op *op, char buf[DR_SHOW_COUNTS_BYTES]);
-/* What to do about a rollback that left misfits or damage. One line, without its end. */
+/* Advice after a rollback that left misfits or damage. One line, without a newline. */
 void dr_show_incomplete(const struct dr_op *op, struct dr_str *out);

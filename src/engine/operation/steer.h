@@ -19,11 +19,11 @@ bool dr_op_is_approved(const struct dr_op *op);
 /* The stored tuning of an operation. */
 DR_MUST enum dr_code dr_steer_read_tuning(struct dr_queue *q, int64_t op_id, struct dr_tuning *out,
                                           struct dr_err *err);
-/* Raises *out to the answer to a throttle query. A NULL store is refused. Blocks. */
+/* Runs a throttle query; *out keeps the largest answer. A NULL store is refused. Blocks. */
 DR_MUST enum dr_code dr_steer_ask(struct dr_store *store, const char *target, const char *query,
                                   double *out, struct dr_err *err);
-/* Change what the object `changes` names (NULL: only read) and give the whole tuning; `path` is
- * shown in messages. Release *whole_out with json_decref. Durable when something changes. */
+/* Applies `changes` (NULL: only read), and returns the whole tuning. `path` is shown in messages.
+ * Release *whole_out with json_decref. Durable when something changes. */
 DR_MUST enum dr_code dr_steer_tune(struct dr_queue *q, int64_t op_id, const json_t *changes,
                                    const char *path, const char *by, json_t **whole_out,
                                    struct dr_err *err);

@@ -21,7 +21,7 @@ struct dr_step_texts {
     bool has_failed; /* a text could not be written as JSON; the step must not be used */
 };
 
-/* Similar steps in a row. */
+/* A run of similar steps. */
 struct dr_step_source {
     uint64_t count;
     /* What they have in common. If `wait_for` is set, step k waits for step wait_for + k. */
@@ -59,7 +59,7 @@ struct dr_plan {
     bool is_incomplete;    /* a dry run has found items that would not come back */
     bool is_told_by_scope; /* and by `about`, so the brief form needs no parts */
     bool is_move;          /* the items go to a history table */
-    uint32_t give_up_s;    /* how long a step may fail; 0: for ever */
+    uint32_t give_up_s;    /* how long a step may keep failing; 0: no limit */
     const char *selection; /* text that steps refer to, so that the hash must cover it */
     const char *about;     /* lines printed before the collections */
     json_t *facts; /* the same for programs: "layout" in the summary; the plan releases it */

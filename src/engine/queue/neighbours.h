@@ -6,8 +6,8 @@
 
 #include "engine/queue/queue.h"
 
-/* Joins the commands in the folder. DR_BUSY if a process has it alone (dr_queue_own). Does nothing
- * if that is this process, or on shared state. Call these two only while no pool runs. */
+/* Joins the commands in the folder. DR_BUSY if another process owns it exclusively. Does nothing if
+ * this process does, or on shared state. Call these two only while no pool runs. */
 DR_MUST enum dr_code dr_queue_share_folder(struct dr_queue *q, struct dr_err *err);
 void dr_queue_unshare_folder(struct dr_queue *q);
 bool dr_queue_shares_folder(const struct dr_queue *q);
@@ -20,7 +20,7 @@ bool dr_queue_may_work_on(struct dr_queue *q, int64_t op_id);
 /* Whether another live command owns it. `holder` may be NULL. */
 bool dr_queue_is_neighbours(struct dr_queue *q, int64_t op_id, char holder[DR_NAME_BYTES]);
 
-/* Becomes its owner. DR_BUSY if a live neighbour is. Durable. */
+/* Takes ownership of the operation. DR_BUSY if another live command owns it. Durable. */
 DR_MUST enum dr_code dr_queue_take(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* Ends the leases of dead neighbours, and takes the ended operations without an owner that wait
  * for a clean-up or a manifest. */
@@ -29,7 +29,7 @@ DR_MUST enum dr_code dr_queue_take_chores(struct dr_queue *q, struct dr_err *err
 DR_MUST enum dr_code dr_queue_give_up(struct dr_queue *q, bool (*keeps)(void *arg, int64_t op_id),
                                       void *arg, struct dr_err *err);
 
-/* Work that one process does at a time, and in it one thread. */
+/* Work that only one thread of one process may do at a time. */
 enum dr_duty { DR_DUTY_ADMIT, DR_DUTY_EXPIRE, DR_DUTY_NOTIFY, DR_DUTY_MIRROR };
 /* As dr_queue_begin_leading, but neighbours take turns too. `waits`: for up to a minute. */
 int64_t dr_queue_begin_duty(struct dr_queue *q, enum dr_duty duty, bool waits);

@@ -54,7 +54,7 @@ enum dr_step_status {
 };
 const char *dr_step_status_name(enum dr_step_status s);
 
-/* What the operator wants; the operation's status says how far that has come. */
+/* The state that the operator has asked for. The status shows what has been reached. */
 enum dr_wish {
     DR_WISH_HOLD, /* planned and stored, not approved */
     DR_WISH_RUN,
@@ -88,14 +88,14 @@ enum dr_op_status {
 };
 const char *dr_op_status_name(enum dr_op_status s);
 bool dr_op_status_is_final(enum dr_op_status s); /* stopped, done, rolled back */
-/* Whether nothing moves without an operator: it is final, planned, paused or blocked. */
+/* Whether only an operator can make it progress: it is final, planned, paused or blocked. */
 bool dr_op_status_is_resting(enum dr_op_status s);
 
 /* Where an imported operation comes from; zeroed for any other. It can only be rolled back. */
 struct dr_origin {
     char installation[DR_UID_BYTES];
     int64_t op_id;                          /* its number in the archive's files */
-    int64_t step_shift;                     /* a step's id here less its number there */
+    int64_t step_shift;                     /* a step's id here minus its id in the archive */
     char archive_url[DR_ARCHIVE_URL_BYTES]; /* of any operation; "": the data folder */
 };
 
@@ -107,10 +107,10 @@ struct dr_op {
     char target[DR_NAME_BYTES];
     char store_url[DR_URL_BYTES];
     enum dr_wish wish;
-    char wish_by[DR_NAME_BYTES]; /* user@host of who asked last */
+    char wish_by[DR_NAME_BYTES]; /* user@host of the last request */
     char wish_reason[DR_REASON_BYTES];
     enum dr_cause pause_cause; /* of a pause, or DR_CAUSE_RUN_TIME for a stop; else none */
-    enum dr_op_status status;  /* derived from wish and counts, never stored */
+    enum dr_op_status status;  /* derived from the desired state and the counts */
     int32_t priority;
     bool is_irreversible;
     bool is_atomic;         /* rolls itself back when a step ends in quarantine */
@@ -132,11 +132,11 @@ struct dr_op {
     uint64_t steps;             /* in all */
     uint64_t count[DR_S_COUNT]; /* steps by status */
     uint64_t items_estimated, items_done, items_undone, items_conflict, items_misfit, items_damaged;
-    uint64_t items_left_out; /* of erased people: its rollback or restore has not put them back */
+    uint64_t items_left_out; /* items of erased people, which were not restored */
     uint32_t undo_round;   /* of its rollback, from 0; the four counts of items are this round's */
     double scanned;        /* share of the work that is done, where scans have measured it; or 0 */
     uint64_t scan_left_ms; /* with `scanned`: the time that the rest will take; 0: not known */
-    char waiting[DR_REASON_BYTES];           /* why nothing moves at the moment, or "" */
+    char waiting[DR_REASON_BYTES];           /* why it is waiting, or "" */
     enum dr_cause waiting_cause;             /* the same for programs */
     char waiting_brake[DR_BRAKE_NAME_BYTES]; /* with DR_CAUSE_BRAKE: its name (store/brake.h) */
     uint64_t tuning_version;                 /* goes up with each change */
@@ -193,10 +193,10 @@ bool dr_queue_is_shared(const struct dr_queue *q);
 dr_wall_ms dr_queue_now(const struct dr_queue *q);
 /* The random id of the data folder or shared state, in hexadecimal. */
 const char *dr_queue_installation(const struct dr_queue *q);
-/* Become the owner: exclusive lock, DR_BUSY naming the holder when another process is. Also turns
- * every lease of earlier owners into `unknown` (their processes are gone). Released by close. */
+/* Takes the data folder's exclusive lock until the queue is closed. DR_BUSY names the process that
+ * has it. Steps that earlier owners had leased become `unknown`. */
 DR_MUST enum dr_code dr_queue_own(struct dr_queue *q, struct dr_err *err);
-/* Is somebody (else) running this data folder? holder gets "pid 123 on host, drover run". */
+/* Whether another process owns the folder. `holder` gets "pid 123 on host, drover run". */
 bool dr_queue_is_owned(const struct dr_queue *q, char *holder, size_t holder_bytes);
 /* The owner says, once, what it works on: one operation, or everything as a daemon whose API is at
  * `url` (NULL: it has none). If that cannot be written, others only see a folder in use. */
@@ -247,9 +247,9 @@ struct dr_put {
 /* Slice `n` of an operation, from 0. Free it with dr_free. DR_NOT_FOUND once it is removed. */
 DR_MUST enum dr_code dr_queue_slice(struct dr_queue *q, int64_t op_id, uint64_t n, char **out,
                                     struct dr_err *err);
-/* Put an operation and all steps that `next` gives, in one transaction: whole or not at all. Holds
- * one step in memory at a time. A step without rollback_query is DR_REFUSED unless is_irreversible;
- * wait_for may only name lower step numbers. Durable. */
+/* Stores an operation and all steps from `next` in one transaction, with one step in memory at a
+ * time. DR_REFUSED for a step without rollback_query, unless is_irreversible. wait_for may only
+ * name lower step numbers. Durable. */
 DR_MUST enum dr_code dr_queue_put(struct dr_queue *q, const struct dr_put *put,
                                   enum dr_code (*next)(void *arg, struct dr_plan_step *step,
                                                        bool *has_out, struct dr_err *err),
@@ -263,11 +263,11 @@ struct dr_scan_mark {
     uint64_t left_ms; /* 0: not known */
 };
 
-struct dr_progress_mark {    /* what a save stores of a step */
+struct dr_progress_mark {    /* a step's saved progress */
     uint64_t done;           /* items erased so far (forward) */
     uint64_t undone;         /* items put back so far (undo) */
-    uint64_t conflicts;      /* items that could not be put back: something else is there */
-    uint64_t misfits;        /* items that today's store does not take unchanged */
+    uint64_t conflicts;      /* items not restored because their key is taken */
+    uint64_t misfits;        /* items that today's schema rejects or would alter */
     uint64_t damaged;        /* items whose archived bytes cannot be read */
     uint64_t archive_bytes;  /* acknowledged length of the step's archive segment */
     uint64_t archive_frames; /* frames in it whose batch is known to be erased or resolved */
@@ -292,10 +292,10 @@ struct dr_lease {
     uint32_t tries;           /* attempts before this one that failed in a row */
     uint32_t give_up_s;       /* of the operation; 0: never */
     dr_wall_ms failing_since; /* of the first of the consecutive failures; 0: none */
-    uint32_t deaths;          /* holders in a row that died or went silent without any progress */
+    uint32_t deaths;          /* consecutive workers that died or hung without progress */
     int32_t priority;         /* of the operation */
     uint64_t estimated;
-    struct dr_progress_mark mark; /* where it stands; cursor owned by the lease */
+    struct dr_progress_mark mark; /* the lease owns its cursor */
     char *node;
     char *query;
     char *rollback_query; /* NULL: none */
@@ -303,8 +303,8 @@ struct dr_lease {
     char *store_url;
     bool has_new_url;         /* the operator has replaced the plan's URL */
     dr_mono_ms until;         /* after this moment the lease must not be used any more */
-    struct dr_cipher_key key; /* not the queue's: dr_secrecy_open_lease sets it */
-    bool is_for_child;        /* not the queue's: dr_child_batch sets it */
+    struct dr_cipher_key key; /* not stored; set by dr_secrecy_open_lease */
+    bool is_for_child;        /* not stored; set by dr_child_batch */
     bool is_child_waiting;    /* the same */
 };
 void dr_lease_fini(struct dr_lease *l); /* frees what it owns; fine on a zeroed one */
@@ -332,11 +332,11 @@ DR_MUST enum dr_code dr_queue_lease(struct dr_queue *q, const struct dr_lease_ru
 DR_MUST enum dr_code dr_queue_is_outranked(struct dr_queue *q, const struct dr_lease_rules *rules,
                                            const struct dr_lease *l, bool is_any_node, bool *is_out,
                                            struct dr_err *err);
-/* Prolong; DR_LOST if another worker has it by now. Durable. */
+/* Extends the lease. DR_LOST if another worker has taken the step. Durable. */
 DR_MUST enum dr_code dr_queue_renew(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                     struct dr_err *err);
-/* Save cursor and counts (also prolongs). DR_LOST for an old token. Durable when `is_durable`, else
- * posted. */
+/* Saves the cursor and counts, and extends the lease. DR_LOST for an old token. Durable with
+ * `is_durable`, otherwise posted. */
 DR_MUST enum dr_code dr_queue_save(struct dr_queue *q, struct dr_lease *l, uint32_t lease_ms,
                                    bool is_durable, struct dr_err *err);
 
@@ -355,20 +355,20 @@ struct dr_finish {
     bool is_braked;             /* RETRY: the step was braked, which does not count as a failure */
     uint64_t duration_ms;       /* added to the step's duration */
 };
-/* End the lease, storing l->mark as well. DR_LOST for an old token. Durable or posted. */
+/* Ends the lease, and saves its checkpoint. DR_LOST for an old token. Durable or posted. */
 DR_MUST enum dr_code dr_queue_finish(struct dr_queue *q, struct dr_lease *l,
                                      const struct dr_finish *f, bool is_durable,
                                      struct dr_err *err);
 /* Wait until everything posted so far is durable; the first posted failure since the last flush. */
 DR_MUST enum dr_code dr_queue_flush(struct dr_queue *q, struct dr_err *err);
-/* Leases whose time ran out -> unknown; waiting steps whose time has come -> created. Returns how
- * many were moved. Called by the owner about every 200 ms. */
+/* Moves steps with an expired lease to `unknown`, and steps whose retry is due to `created`. Counts
+ * them. The owner calls it about every 200 ms. */
 DR_MUST enum dr_code dr_queue_sweep(struct dr_queue *q, uint64_t *moved_out, struct dr_err *err);
 
 /* --- control (any process) ------------------------------------------------------------------- */
-/* Set the wish. DR_NOT_FOUND, or DR_REFUSED with the reason when the change is not possible (resume
- * of a finished one, rollback of an irreversible one or after its archive expired, ...). RUN from
- * STOPPED puts cancelled untouched steps back. Durable; recorded in the audit. */
+/* Sets the desired state. DR_REFUSED, with the reason, if that is impossible, such as resuming a
+ * finished operation or rolling back without an archive. Running a stopped one requeues its
+ * cancelled steps. DR_NOT_FOUND for an unknown id. Durable and audited. */
 DR_MUST enum dr_code dr_queue_wish(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                    const char *by, const char *reason, struct dr_err *err);
 /* drover itself pauses for DR_CAUSE_MAX_ITEMS or DR_CAUSE_DRIFT. For DR_CAUSE_RUN_TIME it stops,
@@ -439,7 +439,7 @@ DR_MUST enum dr_code dr_queue_ops(struct dr_queue *q, int64_t before, struct dr_
 DR_MUST enum dr_code dr_queue_steps(struct dr_queue *q, int64_t op_id, enum dr_step_status status,
                                     int64_t after, struct dr_step *step, uint32_t max,
                                     uint32_t *count_out, struct dr_err *err);
-/* What an account needs of an erase or verify step. Small, because there may be millions. */
+/* The facts of an erase or verify step for reports. Small, because there may be millions. */
 struct dr_step_fact {
     int64_t id;
     enum dr_step_kind kind;
@@ -464,15 +464,14 @@ DR_MUST enum dr_code dr_queue_find_key(struct dr_queue *q, const char *key, int6
 DR_MUST enum dr_code dr_queue_texts(struct dr_queue *q, int64_t op_id, char **request_json_out,
                                     char **summary_json_out, char **tuning_json_out,
                                     struct dr_err *err);
-/* A number that changes whenever any process has changed the queue: poll it instead of everything.
- */
+/* A number that changes whenever any process writes to the queue. Cheap to poll. */
 DR_MUST enum dr_code dr_queue_version(struct dr_queue *q, uint64_t *version_out,
                                       struct dr_err *err);
 /* Can any step of the operation move, now or later, without a person? False for one that has ended,
  * is paused, or in which everything left waits for a quarantined step. */
 DR_MUST enum dr_code dr_queue_can_move(struct dr_queue *q, int64_t op_id, bool *can_out,
                                        struct dr_err *err);
-/* Is there anything the owner could do now or later without a person? (runs, retries, undo) */
+/* Whether no runs, retries or rollbacks remain that could proceed without an operator. */
 DR_MUST enum dr_code dr_queue_is_idle(struct dr_queue *q, bool *idle_out, struct dr_err *err);
 
 /* --- quarantine, cleanup, archive, audit, retention ------------------------------------------- */
@@ -493,7 +492,7 @@ DR_MUST enum dr_code dr_queue_cleanups(struct dr_queue *q, bool only_due, struct
                                        uint32_t max, uint32_t *count_out, struct dr_err *err);
 DR_MUST enum dr_code dr_queue_cleanup_done(struct dr_queue *q, int64_t cleanup_id,
                                            const char *error_or_null, struct dr_err *err);
-/* Say that an operation's archive is gone (rollback refused from now on). Store first, then act. */
+/* Records that the archive has expired, which rules out a rollback. Call before deleting it. */
 DR_MUST enum dr_code dr_queue_archive_expire(struct dr_queue *q, int64_t op_id, const char *by,
                                              struct dr_err *err);
 /* Append to the audit: who did what. Durable. */
@@ -532,7 +531,7 @@ enum dr_note_code {
     DR_NOTE_PLAIN,
     DR_NOTE_KEYS_REWRITTEN, /* verification must not rely on acknowledgements */
     DR_NOTE_WARNING,        /* also shown when the command ends */
-    DR_NOTE_LASTING,        /* such a warning, which a repeated rollback would not find again */
+    DR_NOTE_LASTING,        /* a warning that a repeated rollback would not find again */
 };
 /* Adds a sentence to the operation's report, unless it is there already. Durable. */
 DR_MUST enum dr_code dr_queue_note(struct dr_queue *q, int64_t op_id, enum dr_note_code code,
@@ -548,14 +547,14 @@ DR_MUST enum dr_code dr_queue_warnings(struct dr_queue *q, int64_t op_id, bool i
 /* Records in the audit that a verify step found matches which are left to the next run. Durable. */
 DR_MUST enum dr_code dr_queue_note_late(struct dr_queue *q, int64_t op_id, int64_t step_id,
                                         uint64_t items, struct dr_err *err);
-/* Their sum. A step that was repeated after a crash counts once. */
+/* The total of those late matches. A step that was repeated after a crash counts once. */
 DR_MUST enum dr_code dr_queue_late(struct dr_queue *q, int64_t op_id, uint64_t *items_out,
                                    struct dr_err *err);
 
 /* --- rollback history, workers, what health asks -----------------------------------------------
  */
-/* One rollback: begun by a wish, a partial one, or by the failure of a step of an atomic operation.
- * Written in the transaction that begins it, ended in the one that ends it. */
+/* The history entry of one rollback, whole or partial. An operator or a failed step of an atomic
+ * operation starts it. Written in the transactions that start and end the rollback. */
 struct dr_rollback_run {
     int64_t id, op_id;
     char trigger[32]; /* "person", "failure" */
@@ -600,11 +599,11 @@ DR_MUST enum dr_code dr_queue_numbers(struct dr_queue *q, dr_wall_ms now, dr_wal
 DR_MUST enum dr_code dr_queue_retain(struct dr_queue *q, dr_wall_ms before, bool is_dry_run,
                                      uint64_t *ops_out, uint64_t *steps_out, struct dr_err *err);
 
-/* The same for one operation alone, whatever its age; *would_out (also of a dry run): it may go. */
+/* The same for one operation of any age. *would_out: it is removable; also set in a dry run. */
 DR_MUST enum dr_code dr_queue_forget_op(struct dr_queue *q, int64_t op_id, bool is_dry_run,
                                         bool *would_out, struct dr_err *err);
-/* Forget what is older than `before` and belongs to no operation of the queue any more: lines of
- * the audit, rollback history, workers. In slices, as dr_queue_retain. */
+/* Deletes audit lines, rollback history and workers that are older than `before` and whose
+ * operation has been removed. Works in slices, as dr_queue_retain does. */
 struct dr_queue_traces {
     uint64_t audits, rollbacks, heartbeats;
 };

@@ -39,7 +39,7 @@ struct dr_request {
     const struct dr_filter *filter; /* what the survey counts with */
     const char *mask;               /* for dr_range.mask: the items are masked, not erased */
     struct dr_age *age;             /* age.h; NULL: the job has no ages */
-    bool has_hold;                  /* what goes out of use is kept for `hold_s`, then dropped */
+    bool has_hold;                  /* replaced tables are kept for `hold_s`, then dropped */
     uint32_t hold_s;
     int64_t source_op; /* the operation whose archive it restores from; it has no undo itself */
     /* Set by `resolve`: why an unfinished operation on the same target must end first, or NULL. */
@@ -83,7 +83,7 @@ struct dr_job_rules {
     const json_t *defaults; /* default tuning, or NULL */
 };
 
-/* Parse and check a job. `name` (file name or "job") is shown in messages with the place. */
+/* Parses and checks a job. Messages show `name`: the file's name, or "job". */
 DR_MUST enum dr_code dr_request_parse(const json_t *job, const char *name, struct dr_request **out,
                                       struct dr_err *err);
 void dr_request_destroy(struct dr_request *r);

@@ -45,7 +45,7 @@ DR_MUST enum dr_code dr_secrecy_check(const struct dr_queue *q, const struct dr_
  * can only be finished. */
 DR_MUST enum dr_code dr_secrecy_open_lease(const struct dr_queue *q, struct dr_lease *l,
                                            struct dr_err *err);
-/* As their namesakes in queue.h. The leases are opened ones. */
+/* Wrap the functions of the same names in queue.h, for decrypted leases. */
 DR_MUST enum dr_code dr_secrecy_peek_undo(struct dr_queue *q, const struct dr_op *op, int64_t after,
                                           struct dr_lease *out, struct dr_err *err);
 DR_MUST enum dr_code dr_secrecy_slice(struct dr_queue *q, const struct dr_lease *l, uint64_t n,
@@ -76,10 +76,10 @@ DR_MUST enum dr_code dr_secrecy_key(struct dr_queue *q, int64_t op_id, struct dr
 
 /* --- a step's stored error -------------------------------------------------------------------- */
 
-/* Opens it in place for somebody who asks, or else conceals it. */
+/* Decrypts a step's error in place. If that fails, a placeholder replaces it. */
 void dr_secrecy_reveal(struct dr_queue *q, int64_t op_id, char error[DR_REASON_BYTES]);
 /* For the log, and for why an operation waits: `message`, unless it is private and may quote a
  * name. Pure. */
 const char *dr_secrecy_public_error(const char *op_uid, enum dr_code code, const char *message);
-/* For alerts and other texts that are sent or stored: a sentence in place of a sealed one. Pure. */
+/* Returns a placeholder for an encrypted error, for texts that are sent or stored. Pure. */
 const char *dr_secrecy_conceal(const char *error);

@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Erases a range, one batch at a time, in the order that loses nothing:
+/* Erases a range, one batch at a time. Runs on the step's thread.
  *
- *   layout still fits -> read -> archive + fsync -> still mine -> erase -> mark
+ * The store, the archive and the queue share no transaction, and the process may die between any
+ * two. So a batch is synced to the archive before its deletion commits, and the checkpoint is saved
+ * last:
  *
- * Rows that changed between reading and erasing are left for the next pass over the range; pass.c
- * decides when the passes end. */
+ *   tried first:  delete and return the items -> archive -> check the lease -> commit
+ *   otherwise:    read -> archive -> check the lease -> delete the items that are unchanged
+ *
+ * The cost is that the archive may have items that were never deleted (frames.c), and that items
+ * which changed in between need another pass (pass.c). */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Moves batches into the step's archive segment and out of it, and records what each has erased.
- * Runs on the step's thread. */
+/* Writes batches to the step's archive segment as frames, and reads them back. Runs on the step's
+ * thread.
+ *
+ * A frame is written before its deletion commits, so it does not prove that its items were deleted.
+ * Each frame therefore gets a note with its outcome. After a crash, the frames beyond the
+ * checkpoint are resolved by probing the store: items that are gone count as erased, and the others
+ * are read again. A probe cannot tell who deleted an item; verdict.c narrows that down for SQL. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Decides when the passes of an erase step end. Runs on the step's thread.
+/* Decides when an erase step has made enough passes. Runs on the step's thread.
  *
- * An item that was selected at the plan's moment is found by every complete pass until it is
- * erased. So it can only still exist if every pass so far had it in a batch that left something
- * behind. Such items are "pending". When none is pending the range is "cleared": whatever matches
- * from then on was written or changed behind the walk. */
+ * A pass skips locked items, and the application keeps adding matches, so waiting for an empty pass
+ * might never end. But every complete pass finds each item that the plan selected, until it is
+ * erased. Such an item can only remain if every pass had it in a batch that left something. Those
+ * items are "pending". When none is, the range is "cleared": any later match is new. The pending
+ * keys live in memory, so after a crash the next worker must assume that all are pending. */
 #include <stdlib.h>
 #include <xxhash.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kinds of steps behind step.h: one table of functions each. */
+/* Implements step.h, with one table of functions for each kind of step. */
 #pragma once
 
 #include "archive/remote/remote.h"
@@ -23,7 +23,7 @@ struct passes {
     struct key_set pending;   /* sorted; may have survived every complete pass */
     struct key_set left;      /* pending keys that may have survived this pass too */
     bool has_found;           /* in this pass */
-    bool is_whole;            /* this holder has seen this pass from its start */
+    bool is_whole;            /* this worker has seen the pass from its start */
     uint64_t erased, skipped; /* in this pass */
     uint64_t swept;           /* erased since the range was cleared */
 };
@@ -35,8 +35,8 @@ bool dr_passes_is_cleared(const struct passes *p);
 void dr_passes_note(struct passes *p, const struct dr_batch *batch, const struct dr_tally *tally);
 /* The range is erased layer by layer: only a pass that finds nothing clears it. */
 void dr_passes_note_layers(struct passes *p);
-/* Call after every batch; `is_end` when it was the last of a pass. Updates mark->pass. DR_CONFLICT
- * when pending items cannot be erased. */
+/* Call after every batch, with `is_end` for the last of a pass. Updates the checkpoint's pass.
+ * DR_CONFLICT when pending items cannot be erased. */
 DR_MUST enum dr_code dr_passes_advance(struct passes *p, const struct dr_range *range, bool is_end,
                                        struct dr_progress_mark *mark, struct dr_step_report *report,
                                        struct dr_err *err);
@@ -126,13 +126,13 @@ struct step_ops {
                           struct dr_step_report *report, struct dr_err *err);
 };
 
-/* The lease's command into run->spec, with the request filled in where the command refers to it. */
+/* Parses the lease's command into run->spec, and fills in the request if it refers to that. */
 DR_MUST enum dr_code dr_step_parse(struct dr_step_run *run, struct dr_err *err);
 
 /* Whether the store has only keys: no index, no locks, and no way to count but to read. */
 bool dr_step_is_key_store(const struct dr_step_run *run);
 
-/* The run's cursor into the lease's mark; at the end of what it walks there is none. */
+/* Copies the run's cursor to the checkpoint, or clears it at the end of the range. */
 void dr_step_note_cursor(struct dr_step_run *run, bool is_end);
 
 const struct step_ops *dr_step_ops_erase(void);
@@ -149,7 +149,7 @@ DR_MUST enum dr_code dr_layout_check(struct dr_layout *l, struct dr_store *store
 /* --- legal.c: legal holds --- */
 
 DR_MUST enum dr_code dr_step_begin_legal(struct dr_step_run *run, struct dr_err *err);
-/* Before each batch: DR_STOPPED if they have changed. */
+/* Call before each batch. DR_STOPPED if the legal holds have changed. */
 DR_MUST enum dr_code dr_step_check_legal(const struct dr_step_run *run, struct dr_err *err);
 /* DR_BRAKED while the step's command would destroy held items. */
 DR_MUST enum dr_code dr_step_await_release(const struct dr_step_run *run, struct dr_err *err);
@@ -186,8 +186,8 @@ bool dr_step_is_part(const struct dr_archive_reader *reader); /* of the frame ju
 
 /* --- attached.c: items that go with others, such as the chunks of a file --- */
 
-/* Archives and erases the environment's batch with the items attached to it, and counts all in the
- * mark and the report. May read a smaller batch instead. Does nothing without such items. */
+/* Archives and erases the environment's batch with its attached items, and counts them in the
+ * checkpoint and the report. May read a smaller batch instead. Does nothing without such items. */
 DR_MUST enum dr_code dr_step_erase_groups(struct dr_step_run *run, const struct dr_budget *budget,
                                           struct dr_step_report *report, bool *is_erased_out,
                                           struct dr_err *err);
@@ -199,7 +199,7 @@ struct dr_range dr_step_frame_range(const struct dr_step_run *run);
 
 /* --- move.c: a range that goes to a history table --- */
 
-/* Each sets run->move. The second also makes sure of the destination. */
+/* Each sets run->move. The second also verifies the destination. */
 DR_MUST enum dr_code dr_move_begin(struct dr_step_run *run, struct dr_err *err);
 DR_MUST enum dr_code dr_move_begin_undo(struct dr_step_run *run, struct dr_err *err);
 void dr_move_end(struct move *m); /* accepts NULL */
@@ -210,8 +210,8 @@ DR_MUST enum dr_code dr_move_batch(struct dr_step_run *run, struct dr_tally *tal
  * refuses, and `is_last` or `rc` say that no further pass will help. */
 DR_MUST enum dr_code dr_move_judge_pass(struct dr_step_run *run, enum dr_code rc, bool is_last,
                                         struct dr_err *err);
-/* After the probe of frame `n`, which is in the batch. Corrects its marks and its tally, and takes
- * what was not erased out of the history table. */
+/* Call after probing frame `n`, which is in the batch. Corrects has_stayed and the tally, and
+ * removes undeleted items from the history table. */
 DR_MUST enum dr_code dr_move_settle(struct dr_step_run *run, struct dr_archive_reader *reader,
                                     uint64_t n, struct dr_tally *tally, struct dr_err *err);
 /* After the restore of frame `n`, which is in the batch. */
@@ -228,20 +228,20 @@ DR_MUST enum dr_code dr_step_prepare_mask(struct dr_step_run *run, struct dr_err
 const struct step_ops *dr_step_ops_update(void); /* for a run whose writer is open */
 /* Settles the frames in doubt, and sets the count and the position from the committed ones. */
 DR_MUST enum dr_code dr_step_resume_update(struct dr_step_run *run, struct dr_err *err);
-/* Sets the mark from the frames that are not known to have stayed. */
+/* Sets the checkpoint from all frames, except those known to be uncommitted. */
 void dr_step_count_updated(struct dr_step_run *run, const struct dr_archive_reader *reader);
 
 /* --- ahead.c: batches that are read and sent to a bucket before their turn --- */
 
-/* Makes the next of them the environment's batch. False if there is none that suits the budget. */
+/* Makes the next prefetched batch the current one. False if none fits the budget. */
 bool dr_ahead_take(struct dr_step_run *run, const struct dr_budget *budget,
                    struct dr_step_report *report);
-/* Reads on, and waits until the environment's batch is durable. `is_sent`: it came from above. */
+/* Prefetches, and waits until the current batch is durable. `is_sent`: from dr_ahead_take. */
 DR_MUST enum dr_code dr_ahead_secure(struct dr_step_run *run, const struct dr_budget *budget,
                                      bool is_sent, struct dr_err *err);
-/* That call may leave a thread that uses the writer and run->frame. This one waits for it. */
+/* Waits for the thread that dr_ahead_secure may leave using the writer and run->frame. */
 void dr_ahead_join(struct dr_step_run *run);
-/* Notes that their items have stayed. Call it before the writer is closed. */
+/* Records that the prefetched items were not deleted. Call before closing the writer. */
 void dr_ahead_end(struct dr_step_run *run);
 
 /* --- relay.c: takes that begin while the one before is archived and committed --- */
@@ -270,13 +270,13 @@ DR_MUST enum dr_code dr_step_note_partial(struct dr_step_run *run, enum dr_remot
 /* Makes the batch durable as an open frame. */
 DR_MUST enum dr_code dr_step_archive_batch(struct dr_step_run *run, const struct dr_batch *b,
                                            struct dr_err *err);
-/* Notes that `gone` items of frame `n`, which is in the batch, are gone. The store's marks say
- * which, and are believed only if they add up. */
+/* Records that `gone` items of frame `n`, which is in the batch, were deleted. Their has_stayed
+ * flags say which, and are trusted only if they match that count. */
 void dr_step_note_frame(struct dr_step_run *run, const struct dr_batch *b, uint64_t n,
                         enum dr_archive_certainty certainty, uint64_t gone);
-/* Moves the mark past run->frame. `has_stayers` keeps the notes. */
+/* Moves the checkpoint past run->frame. `has_stayers` keeps the notes. */
 void dr_step_close_frames(struct dr_step_run *run, bool has_stayers);
-/* The store has erased so many items of that batch. Closes the frame, and moves the mark. */
+/* Records how many items the store has erased, closes the frame, and moves the checkpoint. */
 void dr_step_note_outcomes(struct dr_step_run *run, uint64_t erased);
 /* After a failed erase. Without this, what others delete or change would count as the batch's. */
 void dr_step_note_undone(struct dr_step_run *run, const struct dr_tally *tally);
@@ -286,8 +286,8 @@ void dr_step_seal(struct dr_step_run *run);
 /* Opens the step's segment for reading, with what the lease knows of it. */
 DR_MUST enum dr_code dr_step_open_reader(const struct dr_step_run *run,
                                          struct dr_archive_reader **out, struct dr_err *err);
-/* Counts what frame `n`, which the queue has not recorded, has erased, in the lease's mark. Probes
- * the store. */
+/* Probes the store for frame `n`, which the queue has not recorded, and counts its erased items in
+ * the checkpoint. */
 DR_MUST enum dr_code dr_step_resolve_frame(struct dr_step_run *run,
                                            struct dr_archive_reader *reader, uint64_t n,
                                            struct dr_err *err);
@@ -312,11 +312,10 @@ bool dr_step_is_partial(const struct dr_step_run *run);
 void dr_step_read_group(const struct dr_item *item, bool is_attached, struct dr_str *out);
 /* Sets each item's reject as a write would. */
 DR_MUST enum dr_code dr_step_try_batch(struct dr_step_run *run, struct dr_err *err);
-/* Sets run->spoiled for the frames that were erased together with frame `n`. Uses the batch. */
+/* Finds the unrestorable groups in the frames erased together with frame `n`. Uses the batch. */
 DR_MUST enum dr_code dr_step_find_spoiled(struct dr_step_run *run, uint64_t n, struct dr_err *err);
-/* After frame `n` was written from the batch: if another client has attached items under an
- * owner's key since the trial, spoils that group and erases what this run has written of it. Uses
- * the batch. */
+/* Call after restoring frame `n`. If another client has attached items to an owner's key since the
+ * trial, marks that group unrestorable, and erases what this run wrote of it. Uses the batch. */
 DR_MUST enum dr_code dr_step_take_back(struct dr_step_run *run, uint64_t n, uint64_t *count_out,
                                        struct dr_err *err);
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Compares the keys of a step's items with those in the archives of later operations. What it has
- * read of those archives serves all steps of a round. Runs on the step's thread. */
+/* Keeps a rollback from restoring what a later operation has deleted. Runs on the step's thread.
+ *
+ * A rollback may be repeated, and writes every item that is missing. But an item may be missing
+ * because it was restored and then purged again. So the keys of a step's items are compared with
+ * those in the archives of later operations, and an item that is there, or may be, is not written.
+ * That takes reading those archives; what was read serves all steps of a round. */
 #include "engine/undo/later.h"
 
 #include <inttypes.h>

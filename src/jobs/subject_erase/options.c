@@ -31,6 +31,7 @@ static enum dr_code finish(struct dr_draft *d, struct dr_err *err)
     json_t *people = NULL;
     DR_AUTO(secret) char *text = NULL;
     const char *path = dr_json_get_text(d->given, "map");
+    /* The people come from the arguments or from --people-from, never from both. */
     DR_TRY(dr_subject_people_given(json_object_get(d->job, "people"),
                                    dr_json_get_text(d->given, "people-from"), &people, err));
     DR_TRY(dr_json_set(d->job, "people", people, err));

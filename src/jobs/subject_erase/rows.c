@@ -565,7 +565,7 @@ void subject_rows_some(struct subject_search *s, const struct dr_sql_table *t,
         k->child_column, k->columns.count, tuples);
 }
 
-/* Returns whether a link to children of this fate had new rows to follow. */
+/* Reads the children of rows that were not followed yet. Returns whether there were such rows. */
 static bool follow_links(struct subject_search *s, const struct subject_site *root,
                          bool takes_unlisted_kept)
 {

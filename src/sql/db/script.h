@@ -23,9 +23,9 @@ struct dr_sql_script {
     struct dr_arena *arena; /* of texts and rows */
     bool owns_arena, is_sending;
     uint64_t count;                  /* of the rows that the last statement has read or changed */
-    struct dr_sqldb_refusal refusal; /* what in a row made it fail */
+    struct dr_sqldb_refusal refusal; /* the constraint that it violated */
 
-    /* How statements run, until it is changed. */
+    /* These apply to all later statements. */
     const char *zone;   /* NULL: UTC */
     bool must_not_sort; /* PostgreSQL is forced to follow an index */
     bool is_verbatim;   /* they have no parameters, and a question mark is the user's */
@@ -62,7 +62,7 @@ static inline bool dr_sql_ok(const struct dr_sql_script *x)
 /* Does nothing if the script has failed already. Returns x->rc. */
 enum dr_code dr_sql_fail(struct dr_sql_script *x, enum dr_code code, const char *fmt, ...)
     DR_PRINTF(3, 4);
-/* Forgets the failure if it has this code, and says whether it had. */
+/* Clears the failure if it has this code, and returns whether it did. */
 bool dr_sql_forgive(struct dr_sql_script *x, enum dr_code code);
 
 /* ---- texts, in the script's arena; never NULL ---- */
@@ -117,7 +117,7 @@ const char *dr_sql_cell(const struct dr_sql_rows *rows, size_t row, size_t colum
 
 /* Runs a fixed statement as it is, and leaves the next one alone. NULL does nothing. */
 enum dr_code dr_sql_command(struct dr_sql_script *x, const char *statement);
-/* The same, but also after a failure, which it then does not replace. */
+/* The same, but it also runs after a failure, and keeps that first error. */
 enum dr_code dr_sql_finally(struct dr_sql_script *x, const char *statement);
 enum dr_code dr_sql_begin(struct dr_sql_script *x);
 /* Commits, or after a failure rolls back. */

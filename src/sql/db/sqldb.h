@@ -109,7 +109,7 @@ DR_MUST enum dr_code dr_sqldb_keep_locks(struct dr_sqldb *db, bool is_on, struct
  * transaction was open. */
 bool dr_sqldb_is_alive(const struct dr_sqldb *db);
 
-/* What in a row made the last statement fail. */
+/* The kind of constraint that the last statement violated. */
 enum dr_refusal_kind {
     DR_REFUSAL_NONE, /* no row is to blame */
     DR_REFUSAL_UNIQUE,
@@ -138,7 +138,7 @@ struct dr_sqldb_input {
      * is made. */
     void (*add_next)(void *arg, struct dr_str *out);
     void *arg;
-    uint64_t warnings_max; /* MariaDB: so many are expected */
+    uint64_t warnings_max; /* MariaDB: the number of expected warnings */
 };
 /* Runs COPY ... FROM STDIN or LOAD DATA LOCAL on the input, inside a transaction.
  * MariaDB: DR_UNSUPPORTED if the server allows no LOCAL, and a warning is DR_CONFLICT with a
@@ -161,7 +161,7 @@ struct dr_sqldb_pipe {
 };
 struct dr_sqldb_piped {
     uint64_t rows, bytes;
-    /* MariaDB: storing the rows may cause so many, for values that only a lax sql_mode allows. */
+    /* MariaDB: how many warnings to expect, from values that only a lax sql_mode allows. */
     uint64_t warnings_max;
     bool is_over;
 };

@@ -9,8 +9,8 @@
  * URL, and so misses migrations. Commit no change meanwhile. They may be nested. */
 void dr_sqldb_catalog_begin(void);
 void dr_sqldb_catalog_end(void);
-/* Instead of dr_sqldb_catalog_begin, where no row is changed on the strength of the answers. In an
- * erasure on MariaDB or MySQL it takes over those of the last part, unchecked, if they are less
+/* A cheaper dr_sqldb_catalog_begin, for callers that change no rows based on the answers. In an
+ * erasure on MariaDB or MySQL it reuses the previous part's answers, unchecked, if they are less
  * than five seconds old. Returns whether it did. */
 bool dr_sqldb_catalog_begin_recent(struct dr_sqldb *db);
 /* Says that the table will be asked about. The server then answers each query for all such tables

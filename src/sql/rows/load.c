@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The steps of a load:
+/* Inserts archived rows into today's tables.
  *
- *     fit -> convert -> look -> order -> write -> read back -> results
- *                                          ^          |
- *                                          +----------+  a row differs: all are taken back
+ * A successful INSERT does not prove that a row is back: triggers, changed types and lax modes can
+ * alter it. So rows are read back before the commit. If one differs and cannot be repaired, the
+ * attempt is rolled back and repeated without it.
  *
- * Looking is skipped while a unique key would refuse the rows that are there. Reading back is
- * skipped where the server can only store what it was sent. */
+ *   fit -> convert -> look for existing rows -> order -> write -> read back -> results
+ *
+ * Both reads cost time. The first is skipped while a unique key would reject existing rows, and the
+ * second where the server can only store what it was sent. */
 #include <string.h>
 
 #include "base/json_build.h"

@@ -48,7 +48,8 @@ static void add_names(const struct dr_sql_foreign_key *k, const char **name, str
     }
 }
 
-/* The items' values in one side of a key. NULL, which matches nothing, for a column that is new. */
+/* Appends "(a,b),(c,d)": the items' values in one side of a key, to find children or parents.
+ * A new column gets NULL, which matches nothing. */
 static void add_values(const struct dr_sql_foreign_key *k, const char **name, struct sql_list items,
                        struct dr_str *sql)
 {

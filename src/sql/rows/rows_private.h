@@ -44,7 +44,7 @@ struct sql_pair {
     const char *zone_advice; /* if its conversion depends on the time zone, or NULL */
     const struct sql_label *reused;
     bool is_replaced;  /* its name now belongs to another column */
-    bool needs_option; /* to go anywhere, because of that */
+    bool needs_option; /* so restoring it takes an explicit option */
     bool is_written, is_compared;
     bool is_retyped;
     bool is_loose;      /* values are compared by their text, since the type may have changed */
@@ -60,7 +60,7 @@ struct sql_fill {
 
 struct sql_known;
 
-/* A part, fitted to today's table. */
+/* An archived part, mapped to today's table. */
 struct sql_target {
     const struct dr_sql_part *part;
     const char *shown; /* as archived */
@@ -99,7 +99,7 @@ enum sql_state {
     SQL_REJECTED,
 };
 
-/* What tells a row of the table from equal ones; see remove.c. */
+/* Distinguishes a row from identical ones; see remove.c. */
 struct sql_copy {
     struct sql_copy *next;
     struct dr_value locator;
@@ -180,7 +180,7 @@ static inline bool sql_rows_ok(const struct sql_run *r)
 {
     return r->x.rc == DR_OK;
 }
-/* Notes that JSON could not be built unless `is_there`, which it returns. */
+/* Returns `is_there`. If it is false, fails the run because JSON could not be built. */
 static inline bool sql_rows_have(struct sql_run *r, bool is_there)
 {
     if (!is_there && sql_rows_ok(r)) {
@@ -212,10 +212,10 @@ void sql_rows_use_zone(struct sql_run *r, bool is_local); /* the server's, or UT
 size_t sql_rows_enter_zone(struct sql_run *r, const char *zone, struct sql_list items,
                            const struct dr_sql_columns *pairs);
 void sql_rows_try(struct sql_run *r);
-/* Ends a try. False if a row made it fail: see r->x.refusal. It is taken back then, and unless
- * `is_wanted`. Any other failure sticks. */
+/* Ends an attempt. Returns false if a row made it fail: see r->x.refusal. It is rolled back in that
+ * case, and also without `is_wanted`. Any other failure sticks. */
 bool sql_rows_end_try(struct sql_run *r, bool is_wanted);
-/* True, and the failure is forgotten, if a row is to blame for it. */
+/* If a row caused the failure, clears it and returns true. */
 bool sql_rows_forgive(struct sql_run *r);
 void sql_rows_reject(struct sql_item *item, enum dr_reject_cause cause, const char *reason);
 void sql_rows_reject_refused(struct sql_run *r, struct sql_item *item);
@@ -263,7 +263,7 @@ enum sql_setting { SQL_LEAVES, SQL_STAMPS /* with the current time */, SQL_DERIV
 enum sql_setting sql_rows_sets(const struct sql_effects *e, const char *table, const char *column);
 /* `table` may be NULL for any. */
 bool sql_rows_does(const struct sql_effects *e, enum sql_verb verb, const char *table);
-/* Whether they may set a column of the row for which they fire. */
+/* Whether the triggers may set a column of the row for which they fire. */
 bool sql_rows_fills(const struct sql_effects *e, const char *table, const char *column);
 /* Whether they first set `source` in that row, and then compute `column` from it. */
 bool sql_rows_derives_from_overwritten(const struct sql_effects *e, const char *table,
@@ -299,7 +299,7 @@ struct dr_sql_loader {
 };
 
 void sql_rows_begin_call(struct dr_sql_loader *loader);
-/* Today's description, or NULL. `must_lock` keeps it true until the transaction ends. */
+/* Today's description of the table, or NULL. `must_lock` blocks DDL until the transaction ends. */
 struct sql_known *sql_rows_know(struct sql_run *r, const char *schema, const char *name,
                                 bool must_lock);
 /* Makes the scans of the target wait for transactions that have deleted its rows. */
@@ -321,7 +321,7 @@ int sql_rows_pair_of(const struct sql_target *t, const struct dr_sql_column *c);
 
 /* ---- migration.c ---- */
 
-/* Sets `successor` and `is_replaced`. False if the values need an option to go to the namesake. */
+/* Sets `successor` and `is_replaced`. False if using the column of that name needs an option. */
 bool sql_rows_trace_column(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
 /* Sets `zone_advice` and `reused`, and warns of what may go wrong with a pair that is written. */
 void sql_rows_study_pair(struct sql_run *r, const struct sql_target *t, struct sql_pair *p);
@@ -417,7 +417,7 @@ size_t sql_rows_verify(struct sql_run *r, struct sql_target *t);
 void sql_rows_link(struct sql_run *r);
 /* The items that are to be written, parents first. */
 struct sql_list sql_rows_order(struct sql_run *r, bool is_transactional);
-/* Rejects or holds the items whose parent will not come back. True if one was written already. */
+/* Rejects or defers items whose parent will not be restored. True if one is written already. */
 bool sql_rows_inherit(struct sql_run *r, struct sql_list items);
 
 /* ---- insert.c ---- */
@@ -435,7 +435,7 @@ bool sql_rows_names_one_row(const struct dr_sql_foreign_key *k, const struct dr_
  * that is NULL, of the items. */
 const char *sql_rows_join(struct sql_run *r, const struct dr_sql_foreign_key *k, bool is_up,
                           const char *rows, struct sql_list items);
-/* Before and after the INSERT of items of one table. The second only if the first is true. */
+/* Call these around the INSERT of one table's items; the second only if the first returns true. */
 bool sql_rows_watch_offspring(struct sql_run *r, struct sql_list items, int64_t *changes_out);
 void sql_rows_delete_offspring(struct sql_run *r, struct sql_list items, int64_t changes);
 

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reads the keys of the selected rows once, and writes them as slices. Memory holds one slice, and
- * the list if there is one. Planning thread. */
+/* Fixes a selection as a list of keys. Runs on the planning thread.
+ *
+ * Some conditions select other rows once a batch has been deleted, such as a subquery on the same
+ * table. Evaluating them for each batch could delete more than one DELETE would. So the keys are
+ * read once, and stored in slices. The cost is a read of all selected keys during the plan. Memory
+ * holds one slice, and the user's list if there is one. */
 #include <inttypes.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An SQL expression that a person wrote, before it is put between parentheses into a statement. */
+/* Checks and scans SQL expressions that users write, before they go into a statement. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,7 +11,7 @@
 
 enum {
     DR_SQL_EXPRESSION_BYTES_MAX = 1024 * 1024,
-    DR_SQL_SORTED_ROWS_MAX = 10000, /* so few rows may be sorted again for each batch */
+    DR_SQL_SORTED_ROWS_MAX = 10000, /* up to this many may be sorted for each batch */
 };
 
 /* Can `text` stand as (text) without ending the parentheses, the statement or the line? Refused
@@ -45,12 +45,12 @@ bool dr_sql_token_is(struct dr_sql_token t, const char *words);
 bool dr_sql_is_name_byte(char c);
 /* Whether the statement begins with one of the keywords, in any case. The list ends with NULL. */
 bool dr_sql_begins_with(const char *statement, const char *const *keywords);
-/* Whether `name` stands in the text as a whole word, outside of single quotes. */
+/* Whether `name` occurs in the text as a whole word, outside single quotes. */
 bool dr_sql_has_name(const char *text, const char *name);
 /* Whether a subquery names the table, other than in front of a column. */
 bool dr_sql_reads_table(const char *text, const char *table);
 /* Whether an expression selects so many rows, a tenth or more, that reading all of them is
  * efficient. */
 bool dr_sql_is_many(uint64_t rows_matched, uint64_t rows_total);
-/* Whether a zone's name can stand between single quotes in every dialect. */
+/* Whether a time zone's name is safe between single quotes in every dialect. */
 bool dr_sql_is_zone_name(const char *name);

@@ -28,7 +28,7 @@ const json_t *dr_layout_holders(const json_t *layout, uint32_t shard);
 void dr_layout_name(const json_t *layout, uint32_t shard, char out[DR_LAYOUT_NAME_BYTES]);
 
 enum { DR_HOLD_NONE = -1, DR_HOLD_OVER = 0 };
-/* When the hold of this operation ends, in ms since 1970, from a record's "options". */
+/* The end of this operation's grace period, in ms since 1970, from a record's "options". */
 int64_t dr_record_hold(const json_t *options, const char *operation);
 
 /* "sqlite", "mysql", "postgres" or "manticore"; NULL when the URL cannot be that of a node. */

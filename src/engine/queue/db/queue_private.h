@@ -20,15 +20,15 @@ enum {
     QUEUE_POSTED_MAX = 8192,
     QUEUE_LOST_MAX = 256,
     QUEUE_WAITS_MAX = 64,
-    QUEUE_WAITS_AGAIN_MS = 500, /* a wish, perhaps of another process, may have cleared it */
+    QUEUE_WAITS_AGAIN_MS = 500, /* a request from any process may have cleared it */
 };
 
 /* What began a rollback. */
 enum queue_trigger { QUEUE_BY_PERSON, QUEUE_BY_FAILURE, QUEUE_BY_CLEANUP };
 
-/* One piece of writing. run() is called by the committer inside a transaction; what it did is
- * taken back when it fails. After a lost connection it is called again, so it must set its results
- * anew. Posted jobs are on the heap and freed by the committer. */
+/* One write. The committer calls run() inside a transaction, and rolls it back on failure. After a
+ * lost connection run() is called again, so it must set its results each time. Posted jobs are on
+ * the heap, and the committer frees them. */
 struct queue_job {
     struct queue_job *next;
     enum dr_code (*run)(struct dr_queue *q, struct queue_job *job, struct dr_err *err);
@@ -36,9 +36,8 @@ struct queue_job {
     enum dr_code rc;
     bool is_done;
     bool is_posted;
-    bool is_quiet; /* set by run(): a mere sign of life, for which dr_queue_version need not change
-                    */
-    int64_t step_id; /* posted: whose failure this would be */
+    bool is_quiet;   /* set by run() for a heartbeat, which need not change dr_queue_version */
+    int64_t step_id; /* posted: the step that is told of a failure */
     uint64_t token;
     struct dr_err err;
 };
@@ -94,12 +93,12 @@ struct dr_queue {
  */
 DR_MUST enum dr_code dr_q_start(struct dr_queue *q, struct dr_err *err);
 void dr_q_stop(struct dr_queue *q);
-/* Hand over and wait for the commit. */
+/* Submits a job, and waits for its commit. */
 DR_MUST enum dr_code dr_q_commit(struct dr_queue *q,
                                  enum dr_code (*run)(struct dr_queue *, struct queue_job *,
                                                      struct dr_err *),
                                  void *arg, struct dr_err *err);
-/* Hand over a heap job and go on; waits only while too many are outstanding. */
+/* Submits a job from the heap. Blocks only while too many are outstanding. */
 void dr_q_post(struct dr_queue *q, struct queue_job *job);
 
 /* --- pieces used by several files (all inside a job) ---------------------------------------------
@@ -115,7 +114,7 @@ DR_MUST enum dr_code dr_q_move_all(struct dr_queue *q, int64_t op_id, enum dr_st
                                    uint64_t *moved, struct dr_err *err);
 /* Makes the operation's leased steps unknown, because their holder is gone. */
 DR_MUST enum dr_code dr_q_lose_leases(struct dr_queue *q, int64_t op_id, struct dr_err *err);
-/* Applies the wish to the steps that are not leased (cancel, undo). */
+/* Cancels the steps that are not leased, or queues their undo, as the desired state requires. */
 DR_MUST enum dr_code dr_q_settle(struct dr_queue *q, int64_t op_id, enum dr_wish wish,
                                  struct dr_err *err);
 /* Pauses an operation and its children in drover's own name. */
@@ -123,7 +122,7 @@ DR_MUST enum dr_code dr_q_pause(struct dr_queue *q, int64_t op_id, const char *r
                                 struct dr_err *err);
 /* Counts everything again, after many steps have moved. */
 DR_MUST enum dr_code dr_q_recount(struct dr_queue *q, int64_t op_id, struct dr_err *err);
-/* Note or clear ended_at, and with it archive_until, by the counts as they are now. */
+/* Sets or clears ended_at and archive_until, according to the current counts. */
 DR_MUST enum dr_code dr_q_note_end(struct dr_queue *q, int64_t op_id, struct dr_err *err);
 /* For an operation that has ended. Fixed keys are users' data, so they go with the archive. Until
  * then a step that was rolled back can run again. */
@@ -140,11 +139,11 @@ DR_MUST enum dr_code dr_q_note_failure(struct dr_queue *q, int64_t op_id, int64_
                                        bool is_undo, const char *error, struct dr_err *err);
 /* Starts the rollback of an atomic operation whose steps have failed. */
 bool dr_q_must_turn_back(const struct dr_op *op);
-/* Set wish and direction, settle the steps, write the history. */
+/* Starts a rollback: sets the desired state and direction, moves the steps, writes the history. */
 DR_MUST enum dr_code dr_q_turn_back(struct dr_queue *q, int64_t op_id, int64_t to_step,
                                     enum queue_trigger trigger, const char *by, const char *reason,
                                     struct dr_err *err);
-/* May it be rolled back, wholly or in part, as far as points of no return are concerned? */
+/* Checks that no point of no return prevents this whole or partial rollback. */
 DR_MUST enum dr_code dr_q_check_return(struct dr_queue *q, const struct dr_op *op,
                                        struct dr_err *err);
 DR_MUST enum dr_code dr_q_audit(struct dr_queue *q, int64_t op_id, const char *by, const char *what,
@@ -181,14 +180,14 @@ void dr_q_fill_origin(struct queue_statement *st, int column, struct dr_origin *
     "id >= (SELECT first_step FROM operations WHERE id=?1) AND"                                    \
     " id < (SELECT first_step + steps FROM operations WHERE id=?1)"
 
-/* The steps of the operation ?1 with an id above ?2. It has one lower bound, because of two SQLite
- * seeks to the first and reads on from there. */
+/* The steps of the operation ?1 with an id above ?2. There is only one lower bound: given two,
+ * SQLite seeks to the first and scans from there. */
 #define QUEUE_STEPS_OF_1_AFTER_2                                                                   \
     "id > greatest(?2, (SELECT first_step - 1 FROM operations WHERE id=?1)) AND"                   \
     " id < (SELECT first_step + steps FROM operations WHERE id=?1)"
 
-/* A paused rollback is still one: what comes back from a worker is to be undone or, where a partial
- * one leaves it alone, stays as it is. */
+/* A paused rollback still counts as a rollback. A step that a worker returns is to be undone,
+ * unless a partial rollback leaves it out. */
 #define QUEUE_WISH_TO_FOLLOW(step)                                                                 \
     "CASE WHEN is_rolling_back=0 THEN wish WHEN " step ">rollback_to THEN {wish_rollback}"         \
     " ELSE {wish_stop} END"
@@ -267,7 +266,7 @@ DR_MUST enum dr_code dr_q_suspend_policy(struct dr_queue *q, int64_t op_id, cons
 
 /* ---- rounds.c ---- */
 
-/* Stores the options and the URL of the wish. */
+/* Stores the options and the URL of the rollback request. */
 DR_MUST enum dr_code dr_q_set_undo(struct dr_queue *q, int64_t op_id,
                                    const struct dr_rollback_wish *wish, struct dr_err *err);
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* One batch of the erase step: takes the next keys and erases their families in one transaction.
+/* Erases one batch of families: parent rows with all their descendants.
  *
- * A batch that does not fit, or meets a lock or a kept row, is rolled back and tried with fewer
- * keys. So only a family that is larger than a batch is ever committed in parts. Locked families
- * are left to a later pass over the keys. The last pass is followed by a sweep for orphans, whose
- * batches work in the same way. */
+ * The application should not see half a family, but transactions must be short, and a family's size
+ * is not known beforehand. So a batch that is too large, or meets a lock or a kept row, is rolled
+ * back and tried with fewer keys. That wastes the attempt, but only a family that is larger than a
+ * batch is ever committed in parts. Locked families are left to a later pass. After the last pass,
+ * a sweep deletes orphans in the same way. */
 #include "jobs/sql/family/run_private.h"
 
 #include <inttypes.h>

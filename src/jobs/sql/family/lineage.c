@@ -117,6 +117,7 @@ static bool has_columns_of(struct family_restorer *x, const json_t *end, struct 
     return found == shape.column_count;
 }
 
+/* Format 1: in today's links, a parent renamed since the purge gets its archived name back. */
 void family_follow_rename(struct family_restorer *x, const struct dr_sql_shape *shape,
                           json_t *links, const json_t *archived)
 {

@@ -268,7 +268,8 @@ static bool is_own(const struct parser *p, const char *expression)
            p->reader->accepts(p->reader->arg, p->out->from, expression);
 }
 
-/* Whether the expression may read this column of the target. */
+/* Whether the expression may read the column of the target that the token `column` names. MySQL
+ * assigns from left to right, so a term or value could see a column that is already set. */
 static bool reads(const struct parser *p, const char *expression, long column)
 {
     struct dr_sql_run_reader reader = *p->reader;

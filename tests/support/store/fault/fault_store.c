@@ -443,7 +443,6 @@ static enum dr_code publish_fault(void *impl, const char *spec, const char *stat
 const struct dr_store_ops *dr_store_fault_ops(void)
 {
     static const struct dr_store_ops ops = {
-        .scheme = "fault",
         .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
                DR_CAN_BROADCAST | DR_CAN_KEY_LIST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND |
                DR_CAN_RESTORE | DR_CAN_COUNT,

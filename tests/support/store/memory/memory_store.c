@@ -421,7 +421,6 @@ static enum dr_code publish_memory(void *impl, const char *spec, const char *sta
 const struct dr_store_ops *dr_store_memory_ops(void)
 {
     static const struct dr_store_ops ops = {
-        .scheme = scheme_text,
         .can = DR_CAN_SHARD_RANGE | DR_CAN_SHARD_HASHED | DR_CAN_INDEX | DR_CAN_SCAN |
                DR_CAN_BROADCAST | DR_CAN_TEMP_INDEX | DR_CAN_COMMAND | DR_CAN_RESTORE |
                DR_CAN_COUNT,
